@@ -1,13 +1,13 @@
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 /**
- * Names of the files in a partition directory, and of the directory itself.
+ * Makes and parses the names of the files in a partition directory, and of the directory itself.
  *
  *   00000000000000000042.log          batches; the number is the base offset, 20 digits
  *   00000000000000000042.index        offset index
  *   00000000000000000042.timeindex    time index
  *   00000000000000000042.txnindex     aborted transactions
  *   00000000000000000042.snapshot     producer state up to but excluding the offset
- *   <any of these>.deleted            doomed
+ *   <any of these>.deleted            waiting for deletion
  *   <any of these>.cleaned            unfinished output of compaction or a split
  *   <any of these>.swap               finished output, not yet in place
  *   <any name>.tmp                    unfinished rewrite
@@ -16,7 +16,8 @@ import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
  *   orders-0                          a partition: topic and number
  *   orders-0.<32 hex digits>-delete   waiting for deletion; also -stray and -future
  *
- * Kafka: storage/internals/log/LogFileUtils.java, LocalLog.java; common/internals/Topic.java; snapshot/Snapshots.java
+ * Kafka: storage/internals/log/LogFileUtils.java, LocalLog.java; common/internals/Topic.java;
+ * snapshot/Snapshots.java
  */
 
 export const LOG_SUFFIX = '.log'
@@ -35,25 +36,34 @@ export const PART_SUFFIX = '.part'
 export const LEADER_EPOCH_CHECKPOINT_NAME = 'leader-epoch-checkpoint'
 export const PARTITION_METADATA_NAME = 'partition.metadata'
 
-// Kafka writes none of the following entries. It ignores them in a partition, and the files also in a log directory.
+// The following entries are kafkats's own. Kafka ignores all of them in a partition directory. In a
+// log directory it ignores only the files.
 
-/** Names the writer of a partition. */
+/** The lock file of a partition, which names its writer (storage/locks/partition-lock.ts). */
 export const PARTITION_LOCK_NAME = '.lock'
-/** Holds the offsets of a partition outside a log directory. */
+/** The file with the offsets of a partition outside a log directory. */
 export const OWN_CHECKPOINT_NAME = 'kafkats-checkpoint'
-/** Begins the name of a directory in a partition that has the backup of a repair. */
+/** The prefix of a directory in a partition that holds the backup of a repair. */
 export const BACKUP_FOLDER_PREFIX = 'kafkats-cut-'
-/** Begins the name of a file in a partition that has the path of a backup elsewhere. */
+/** The prefix of a file in a partition that holds the path of a backup in another place. */
 export const BACKUP_POINTER_PREFIX = 'kafkats-backup-'
-/** The directory with the staged partitions and the lists of commands that have not finished. */
+/**
+ * The directory with the staged partitions and the rollback journals of commands that have not
+ * finished (storage/opening/unfinished.ts).
+ */
 export const UNFINISHED_NAME = 'kafkats-unfinished'
-/** This file makes a log directory a mirror. */
+/**
+ * The file that marks a log directory as a mirror, which is a copy of a cluster that `kafkats
+ * mirror` keeps.
+ */
 export const MIRROR_NAME = 'kafkats-mirror.json'
 export const MIRROR_STATE_NAME = 'kafkats-mirror-state.json'
 export const MIRROR_DELETIONS_NAME = 'kafkats-mirror-deletions.json'
 export const SALT_SECRET_NAME = 'kafkats-salts.secret'
 
-/** The file with which a restore holds topics of a mirror. */
+/**
+ * Returns the name of a lease file, with which a restore keeps a mirror from changing some topics.
+ */
 export function mirrorHoldName(id: string): string {
   return `kafkats-mirror-hold-${id}.json`
 }
@@ -75,12 +85,15 @@ export function isOwnFileName(name: string): boolean {
   return OWN_FILE_NAMES.includes(name) || isMirrorHoldName(name) || isBackupPointer(name)
 }
 
-/** Whether a name is that of the pointer to a backup, or of its draft. */
+/** Whether a name is that of the pointer to a backup, or of its `.tmp` file. */
 export function isBackupPointer(name: string): boolean {
   return /^kafkats-backup-[\d+]+T\d{6}Z(-\d+)?(\.tmp)?$/i.test(name)
 }
 
-/** Whether a writer leaves this entry in a partition: its lock, its checkpoint, a draft of either, a backup, or the pointer to one. */
+/**
+ * Whether a kafkats writer leaves this entry in a partition directory: its lock, its checkpoint, a
+ * temporary file of either, a backup, or the pointer to one.
+ */
 export function isLeftByWriter(name: string): boolean {
   return (
     [PARTITION_LOCK_NAME, OWN_CHECKPOINT_NAME].some(
@@ -91,7 +104,10 @@ export function isLeftByWriter(name: string): boolean {
   )
 }
 
-/** Whether kafkats keeps this entry for itself, and has no records in it that belong to the logs beside it. */
+/**
+ * Whether an entry is kafkats's own bookkeeping, and has no records that belong to the logs beside
+ * it.
+ */
 export function isOwnEntry(name: string): boolean {
   return (
     isLeftByWriter(name) ||
@@ -101,20 +117,23 @@ export function isOwnEntry(name: string): boolean {
 }
 
 /**
- * The mark of a pass of our cleaner below an offset. Kafka writes no such file, but its
- * suffix makes any broker remove it at startup.
+ * Returns the name of the empty file that marks a running pass of the cleaner below an offset
+ * (storage/root/pass-mark.ts). Kafka writes no such file, but its suffix makes any broker remove it
+ * at startup.
  */
 export function passMarkName(offset: bigint): string {
   return `kafkats-cleaning-${offset}${DELETED_SUFFIX}`
 }
 
-/** The offset of a {@link passMarkName}; undefined for any other name. */
+/** Returns the offset in a {@link passMarkName}, or undefined for any other name. */
 export function offsetOfPassMark(name: string): bigint | undefined {
   const [, digits] = /^kafkats-cleaning-(\d+)\.deleted$/.exec(name) ?? []
   return digits === undefined ? undefined : BigInt(digits)
 }
 
-/** What a file is about to become or was; '' is a file in use. */
+/**
+ * The suffix of a file that is being written, swapped in or deleted. It is empty for a file in use.
+ */
 export type FileSuffix = '' | '.deleted' | '.cleaned' | '.swap' | '.tmp' | '.part'
 
 export type PartitionFileKind =
@@ -129,7 +148,9 @@ export type PartitionFileKind =
 
 export interface PartitionFileName {
   readonly kind: PartitionFileKind
-  /** The offset in the name; undefined for the two files that have none. */
+  /**
+   * The offset in the name. It is undefined for `leader-epoch-checkpoint` and `partition.metadata`.
+   */
   readonly baseOffset: bigint | undefined
   readonly suffix: FileSuffix
 }
@@ -143,7 +164,10 @@ const KIND_OF_SUFFIX: Readonly<Record<string, PartitionFileKind>> = {
   [KRAFT_SNAPSHOT_SUFFIX]: 'kraft-snapshot',
 }
 
-/** An offset as in a file name: 20 digits. Kafka's loader also makes names of negative ones. */
+/**
+ * Formats an offset for a file name, with 20 digits. Kafka's loader also makes names of negative
+ * offsets.
+ */
 export function offsetInFileName(offset: bigint): string {
   return offset < 0n ? `-${offsetInFileName(-offset)}` : offset.toString().padStart(20, '0')
 }
@@ -164,12 +188,12 @@ export function txnIndexFileName(baseOffset: bigint, suffix: FileSuffix = ''): s
   return offsetInFileName(baseOffset) + TXN_INDEX_SUFFIX + suffix
 }
 
-/** @param offset the first one that the snapshot does not cover */
+/** @param offset the first offset that the snapshot does not cover */
 export function snapshotFileName(offset: bigint): string {
   return offsetInFileName(offset) + SNAPSHOT_SUFFIX
 }
 
-/** @param offset the first one that the snapshot does not cover */
+/** @param offset the first offset that the snapshot does not cover */
 export function kraftSnapshotFileName(
   offset: bigint,
   epoch: number,
@@ -179,8 +203,9 @@ export function kraftSnapshotFileName(
 }
 
 /**
- * The offset before the first dot, with a sign or without one and however many digits it has: Kafka's loader reads names
- * with `Long.parseLong`. Undefined if there is none, or it does not fit an int64. {@link parseFileName} is the strict form.
+ * Returns the offset before the first dot of a name, or undefined if there is none or it does not
+ * fit an int64. It may have a sign and any number of digits, because Kafka's loader reads names
+ * with `Long.parseLong`. {@link parseFileName} is the strict form.
  */
 export function offsetOfFileName(name: string): bigint | undefined {
   if (!/^[+-]?\d+\./.test(name)) return undefined
@@ -188,7 +213,7 @@ export function offsetOfFileName(name: string): bigint | undefined {
   return BigInt.asIntN(64, offset) === offset ? offset : undefined
 }
 
-/** The offsets in the names that end with a suffix, rising. */
+/** Returns the offsets in the names that end with a suffix, in rising order. */
 export function offsetsOfFiles(names: readonly string[], suffix: string): bigint[] {
   return names
     .flatMap((name) => (name.endsWith(suffix) ? (offsetOfFileName(name) ?? []) : []))
@@ -200,7 +225,10 @@ export function isLogName(name: string): boolean {
   return name.endsWith(LOG_SUFFIX) && offsetOfFileName(name) !== undefined
 }
 
-/** What a file of a partition directory is by its name; undefined for a name that Kafka does not write there. */
+/**
+ * Parses the name of a file in a partition directory. Returns undefined for a name that Kafka does
+ * not write there.
+ */
 export function parseFileName(name: string): PartitionFileName | undefined {
   const parts =
     /^(?<stem>.+?)(?<suffix>\.deleted|\.cleaned|\.swap|\.tmp|\.part)?$/.exec(name)?.groups ?? {}
@@ -220,7 +248,10 @@ export function parseFileName(name: string): PartitionFileName | undefined {
   return hasEpoch === (kind === 'kraft-snapshot') ? { kind, baseOffset, suffix } : undefined
 }
 
-/** Whether a directory with this entry still counts as empty. A new volume, git and macOS leave these. */
+/**
+ * Whether a directory with this entry still counts as empty. A new volume, git and macOS leave
+ * these entries.
+ */
 export function isInEmptyFolder(name: string): boolean {
   return ['lost+found', '.gitkeep', '.gitignore', '.DS_Store'].includes(name)
 }
@@ -229,23 +260,29 @@ export const DELETE_FOLDER_SUFFIX = '-delete'
 export const STRAY_FOLDER_SUFFIX = '-stray'
 
 /**
- * The directory in which a mirror keeps the topics that were replaced by others of their names. It is named like a stray
- * partition, because Kafka does not start with other directories in a log directory.
+ * The directory in which a mirror keeps the topics that were replaced by new topics of the same
+ * name. It is named like a stray partition, because Kafka does not start with other directories in
+ * a log directory.
  */
 export const REPLACED_TOPICS_FOLDER = 'topics-0.replaced-stray'
 
 export type FolderSuffix = '-delete' | '-stray' | '-future'
 
+/** The parts of a partition directory's name. */
 export interface PartitionFolder {
   readonly topic: string
   readonly partition: number
-  /** What is to become of the directory; absent for a live replica. */
+  /**
+   * The suffix of a directory that is deleted, stray or a future replica. It is absent for a live
+   * replica.
+   */
   readonly suffix?: FolderSuffix
 }
 
 /**
- * Topic and partition of a directory name, split at the last `-`; undefined when Kafka would not take it for a partition.
- * The topic may be cut (-delete, -stray) and is not checked: see {@link isValidTopicName}.
+ * Parses the name of a partition directory, which is split at the last `-`. Returns undefined if
+ * Kafka would not take it for a partition. The topic may be shortened in a `-delete` or `-stray`
+ * name, and is not validated: see {@link isValidTopicName}.
  */
 export function parsePartitionFolder(name: string): PartitionFolder | undefined {
   if (name === REPLACED_TOPICS_FOLDER) return undefined
@@ -269,40 +306,46 @@ export function isLivePartitionFolder(name: string): boolean {
 }
 
 /**
- * Whether the checkpoints of a log directory have a line for the partition of a directory: it is a live replica, and not the
- * metadata log, which Kafka's log manager does not know.
+ * Whether the checkpoints of a log directory have a line for a directory of this name. They do for
+ * a live replica, except for the metadata log, which Kafka's log manager does not know.
  */
 export function isCheckpointedFolder(name: string): boolean {
   return isLivePartitionFolder(name) && parsePartitionFolder(name)?.topic !== '__cluster_metadata'
 }
 
-/** How checkpoints name the partition of a directory: as a number, though a directory may be called `orders-00`. */
+/**
+ * Returns the key of a partition directory in the checkpoints. The partition is normalized as a
+ * number, so the key of `orders-00` is `orders-0`.
+ */
 export function checkpointedName(folder: string): string {
   const found = parsePartitionFolder(folder)
   if (found?.suffix !== undefined || found === undefined) return folder
   return partitionFolderName(found.topic, found.partition)
 }
 
-/** The directory of a live replica. */
+/** Returns the directory name of a live replica. */
 export function partitionFolderName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
 /**
- * What a partition directory is called when it is no longer served.
+ * Returns the name of a retired partition directory, which no broker serves, such as `orders-0.<32
+ * hex digits>-delete`.
  *
- * @param id as of a topic, so that the name is new
  * Kafka: UnifiedLog.logDirNameWithSuffixCappedLength
+ *
+ * @param id a UUID in base64url, which makes the name unique
  */
 export function asideName(name: string, id: string, folderSuffix: FolderSuffix): string {
   const suffix = `.${Buffer.from(id, 'base64url').toString('hex')}${folderSuffix}`
-  // The topic is cut, never what follows it: without its number no broker takes the directory.
+  // Only the topic is shortened to fit the length limit, because a broker refuses a directory
+  // without a partition number.
   const numberAt = name.lastIndexOf('-')
   const rest = `${name.slice(numberAt)}${suffix}`
   return `${name.slice(0, Math.min(numberAt, MAX_FOLDER_NAME_LENGTH - rest.length))}${rest}`
 }
 
-/** Whether a directory has an {@link asideName} of a partition. */
+/** Whether `dirName` is a {@link retiredDirName} of the partition `name`. */
 export function isAsideNameOf(folder: string, name: string, folderSuffix: FolderSuffix): boolean {
   const hex = /\.([0-9a-f]+)-[a-z]+$/.exec(folder)?.[1]
   if (hex === undefined) return false
@@ -310,10 +353,16 @@ export function isAsideNameOf(folder: string, name: string, folderSuffix: Folder
 }
 
 export const MAX_TOPIC_NAME_LENGTH = 249
-/** The longest name of a topic passes it from partition 100,000 on. */
+/**
+ * The longest name of a directory. A topic with the longest name exceeds it from partition 100,000
+ * on.
+ */
 export const MAX_FOLDER_NAME_LENGTH = 255
 
-/** Whether Kafka would take the name for a topic: 1 to 249 of `[a-zA-Z0-9._-]`, neither `.` nor `..`. */
+/**
+ * Whether Kafka accepts a topic name: 1 to 249 characters of `[a-zA-Z0-9._-]`, and neither `.` nor
+ * `..`.
+ */
 export function isValidTopicName(topic: string): boolean {
   return (
     /^[a-zA-Z0-9._-]+$/.test(topic) &&
@@ -323,10 +372,13 @@ export function isValidTopicName(topic: string): boolean {
   )
 }
 
-/** The end of an {@link unsharedDraftPath}. */
+/** Matches the end of an {@link unsharedDraftPath}. */
 export const UNSHARED_DRAFT_END = /\.copy-\d+\.deleted$/
 
-/** A new name for the copy that will replace a hard link. After a crash, Kafka and kafkats remove it for its suffix. */
+/**
+ * Returns a new temporary path for the copy that will replace a hard-linked file
+ * (storage/files/hard-links.ts). After a crash, Kafka and kafkats remove it because of its suffix.
+ */
 export function unsharedDraftPath(path: string): string {
   return `${path}.copy-${Math.floor(Math.random() * 1e9)}${DELETED_SUFFIX}`
 }

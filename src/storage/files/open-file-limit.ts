@@ -1,15 +1,18 @@
 import { readProc } from '../../base/platform/system.ts'
 
-/** No system lets a process that has no limit open more. */
+/** The limit that is assumed if the process has none. No system lets a process open more. */
 const MAX_FILES = 1_048_576
-/** What most systems allow if nothing was set. */
+/** The limit that is assumed if it cannot be read. It is the default of most systems. */
 const USUAL_FILES = 1024
 
 let reportedLimit: unknown
 
-/** How many files and sockets this process may have open (`ulimit -n`). Node.js raises its own limit to the hard one. */
+/**
+ * Returns how many files and sockets this process may have open (`ulimit -n`). Node.js raises its
+ * soft limit to the hard one when it starts.
+ */
 export function openFileLimit(): number {
-  // Handles of Windows have no such limit.
+  // Windows has no such limit for handles.
   if (process.platform === 'win32') return MAX_FILES
   return Math.min(MAX_FILES, limitOf(fromProc() ?? (reportedLimit ??= fromReport())))
 }
@@ -18,11 +21,14 @@ function fromProc(): unknown {
   return /^Max open files\s+(\S+)/m.exec(readProc('self/limits') ?? '')?.[1]
 }
 
-/** The report takes several ms, and no other call of Node.js has the limit. */
+/**
+ * Reads the limit from Node's diagnostic report. That takes several ms, but no other call of
+ * Node.js gives the limit.
+ */
 function fromReport(): unknown {
   const report: NodeJS.ProcessReport & { excludeNetwork?: boolean } = process.report
   const { excludeNetwork = false } = report
-  // Otherwise the report waits for the host names of all open sockets.
+  // The report would otherwise wait to look up the host names of all open sockets.
   report.excludeNetwork = true
   try {
     const { userLimits } = report.getReport() as {
@@ -40,10 +46,15 @@ function limitOf(value: unknown): number {
   return Number.isSafeInteger(limit) && limit > 0 ? limit : USUAL_FILES
 }
 
-/** Descriptors for what is open briefly, such as checkpoints, and for the libraries. */
+/**
+ * The descriptors that are reserved for files that are open only briefly, such as checkpoints, and
+ * for libraries.
+ */
 const RESERVE = 128
 
-/** How the descriptors of a process are shared between the files of logs and the connections of clients. */
+/**
+ * Divides the descriptors of the process between the files of logs and the connections of clients.
+ */
 export function descriptorShares(): {
   readonly logs: number
   readonly connections: number

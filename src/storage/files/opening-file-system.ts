@@ -11,21 +11,30 @@ import { entriesOf } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 
 /**
- * Another file system during the opening of a log. It remembers every file that it opens, so that an opening that fails
- * leaves none of them open, wherever it failed. And it asks for the directory and each file once, until something is changed: the
- * steps of an opening ask for the same again and again, and nobody else changes the directory meanwhile. A file that is made, renamed or removed,
- * as recovery does for each segment, does not make it list the directory again.
+ * Wraps a file system while a log is being opened, for two purposes:
+ *
+ * - It remembers every file that it opens, so that a failed opening can close them all, wherever it
+ *   has failed.
+ * - It caches the listing of the partition directory and the status of each file. The steps of an
+ *   opening ask for them again and again, and no other process changes the directory meanwhile. The
+ *   cached listing is updated in place when a file is created, renamed or removed, as recovery does
+ *   for each segment.
+ *
+ * After {@link succeed} it only passes calls on.
  */
 export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #dir: string
-  /** Of the paths of files in the directory. */
+  /** The directory with a trailing separator, which begins the path of each file in it. */
   readonly #prefix: string
-  /** Undefined once the opening has succeeded. */
+  /** The files that were opened so far. It is undefined once the opening has ended. */
   #files: OpenFile[] | undefined = []
   #listed: Map<string, EntryKind> | undefined
   #isSorted = true
   readonly #examined = new Map<string, FileStat | undefined>()
-  /** Files that were opened for writing: their sizes change without a call here. */
+  /**
+   * The paths that were opened for writing. Their status is not cached, because their sizes change
+   * without a call of this class.
+   */
   readonly #writable = new Set<string>()
 
   /** @param dir the directory of the log */
@@ -35,20 +44,26 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     this.#prefix = join(dir, sep)
   }
 
-  /** The opening has succeeded: from now on the files belong to those who opened them, and nothing is remembered. */
+  /**
+   * Ends a successful opening. The open files then belong to those who opened them, and nothing is
+   * cached.
+   */
   succeed(): void {
     this.#files = undefined
     this.#writable.clear()
     this.#forget()
   }
 
-  /** Closes every file that was opened and is still open. Errors are ignored: the failure that led here is reported. */
+  /**
+   * Ends a failed opening, and closes every file that is still open. Errors are ignored, because
+   * the caller reports the failure that led here.
+   */
   closeAll(): void {
     for (const file of this.#files ?? []) {
       try {
         file.close()
       } catch {
-        // The descriptor is gone, too.
+        // The descriptor is released even if its close fails.
       }
     }
     this.succeed()
@@ -70,7 +85,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     return this.#names()
   }
 
-  /** Undefined for a path that is not in the directory. */
+  /** Returns the name of a file in the partition directory, or undefined for any other path. */
   #nameOf(path: string): string | undefined {
     if (!path.startsWith(this.#prefix)) return undefined
     const name = path.slice(this.#prefix.length)
@@ -95,7 +110,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   override stat(path: string): FileStat | undefined {
     if (this.#files === undefined) return super.stat(path)
     const name = this.#nameOf(path)
-    // What is missing in the directory costs no call.
+    // A name that the listing lacks needs no system call.
     if (name !== undefined && !this.#names().has(name)) return undefined
     if (this.#writable.has(path)) return super.stat(path)
     if (!this.#examined.has(path)) {
@@ -180,7 +195,10 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 }
 
-/** A regular file in a directory that was listed. The disk is asked for the rest when somebody wants to know. */
+/**
+ * The status of an entry that the listing shows to be a regular file. The disk is asked for the
+ * other fields only when one of them is read.
+ */
 class ListedFile implements FileStat {
   readonly isFile = true
   readonly isDirectory = false

@@ -1,3 +1,8 @@
+/**
+ * An in-memory copy-on-write layer over a file system. Dry runs and trials, which rehearse the
+ * opening of a log (storage/opening/trial.ts), run the real engine on it, and then ask which files
+ * would change.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
@@ -9,21 +14,24 @@ import { systemError } from './io-errors.ts'
 import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 
-/** What an overlay would do to one file. */
+/** The change that the work on an overlay would make to one file on the disk. */
 export interface FileChange {
-  /** Absolute. */
+  /** The absolute path of the file. */
   readonly path: string
-  /** Bytes on the disk; undefined if the file would be new. */
+  /** The size on the disk, or undefined if the file would be new. */
   readonly sizeBefore: number | undefined
-  /** Bytes it would have; undefined if it would be removed. */
+  /** The size that the file would have, or undefined if it would be removed. */
   readonly sizeAfter: number | undefined
-  /** Bytes from the start that stay as they are. */
+  /** The number of bytes at the start of the file that would stay as they are. */
   readonly keptBytes: number
-  /** The file on the disk would be written to or cut before its name goes to another file or to none. */
+  /**
+   * Whether the file on the disk would itself be written to or truncated, and not only replaced or
+   * removed. A hard link would then not preserve its old bytes.
+   */
   readonly inPlace: boolean
 }
 
-/** The bytes of a file that is too large to be written into memory. */
+/** A source for the bytes of a new file that is too large to be written into memory. */
 export interface FileContents {
   readonly size: number
   open(): Pick<OpenFile, 'read' | 'close'>
@@ -32,18 +40,24 @@ export interface FileContents {
 const PAGE_BYTES = 4096
 const COMPARE_BYTES = 64 * 1024
 
-/** What a name refers to: a file's bytes, or a directory. */
+/** A file or directory of the overlay. Like an inode, it may have several names. */
 interface Node {
   readonly isDirectory: boolean
-  /** The file below that bytes come from; undefined for a new one. */
+  /**
+   * The path in the wrapped file system that supplies the unchanged bytes. It is undefined for a
+   * new file.
+   */
   readonly source: string | undefined
-  /** What a new file has in place of one below. */
+  /** The source of the bytes of a file that was added with `place`. */
   readonly contents?: FileContents
-  /** How many bytes at the start may still come from there. */
+  /**
+   * The number of bytes at the start that may still come from `source` or `contents`. A truncation
+   * lowers it.
+   */
   sourceBytes: number
   size: number
   mtimeMs: number
-  /** Bytes that differ, a page each, by page number. */
+  /** The pages that were written, by page number. */
   readonly pages: Map<number, Buffer>
   isModified: boolean
   isSynced?: true
@@ -52,22 +66,27 @@ interface Node {
 }
 
 /**
- * A file system over another one that is only read: every change stays in memory, as pages of what was written.
- * So the engine can run on a partition to show what it would do. Names are taken as they are below;
- * the two must not change underneath. `fd` of an open file is -1.
+ * A file system that only reads the wrapped one, and keeps every change in memory, page by page.
+ * The engine can thus run on a partition to show what it would do.
+ *
+ * Paths are compared as they are spelled, without resolving links. The wrapped files must not
+ * change while the overlay is in use. The `fd` of an open file is -1.
  */
 export class OverlayFileSystem implements FileSystem {
   readonly below: FileSystem
-  /** By absolute path; undefined for what is gone. */
+  /**
+   * The node of each path that the overlay has used, by absolute path. The value is undefined for a
+   * path that was removed.
+   */
   readonly #names = new Map<string, Node | undefined>()
-  /** The same names by their directory. */
+  /** The names in `#names`, grouped by their directory. */
   readonly #folders = new Map<string, Set<string>>()
-  /** The names in the directories that were listed. They are sorted only when somebody asks. */
+  /** The cached listings of directories. They are sorted only when `list` is called. */
   readonly #listings = new Map<
     string,
     { readonly names: Set<string>; sorted?: string[] | undefined }
   >()
-  /** Nodes of files below, by the name they have there. */
+  /** The nodes of the wrapped file system's files, by the path that they have there. */
   readonly #originals = new Map<string, Node>()
 
   constructor(below: FileSystem) {
@@ -85,11 +104,14 @@ export class OverlayFileSystem implements FileSystem {
       else listing.names.add(basename(path))
       listing.sorted = undefined
     }
-    // What was listed of an earlier directory of this name is gone with it.
+    // If the path was a directory, its cached listing is stale.
     this.#listings.delete(path)
   }
 
-  /** Puts a new file at a path, as a rename does. It counts as keeping no byte of the one that was there. */
+  /**
+   * Puts a new file at a path, as a rename does. {@link changes} reports that it keeps no byte of
+   * the file that was there.
+   */
   place(path: string, contents: FileContents): void {
     const { size } = contents
     this.#put(resolve(path), {
@@ -98,7 +120,10 @@ export class OverlayFileSystem implements FileSystem {
     })
   }
 
-  /** How files would differ from what is on the disk, sorted by path. Rewriting the same bytes is not a change. */
+  /**
+   * Returns how the files differ from those on the disk, sorted by path. Rewriting the same bytes
+   * is not a change.
+   */
   changes(): readonly FileChange[] {
     const changes: FileChange[] = []
     for (const path of [...this.#names.keys()].sort()) {
@@ -108,7 +133,7 @@ export class OverlayFileSystem implements FileSystem {
     return changes
   }
 
-  /** Files below that were written to or replaced, also with the bytes that they had. */
+  /** Returns the existing files that were written to or replaced, even if with the same bytes. */
   rewritten(): readonly string[] {
     return [...this.#names]
       .filter(([path, node]) => node !== undefined && (node.isModified || node.source !== path))
@@ -116,7 +141,7 @@ export class OverlayFileSystem implements FileSystem {
       .filter((path) => this.below.stat(path)?.isFile === true)
   }
 
-  /** @internal The files that were synced, under the names that they have now. */
+  /** @internal Returns the files that were synced, under their present names. */
   synced(): readonly string[] {
     return [...this.#names].flatMap(([path, node]) => (node?.isSynced === true ? path : []))
   }
@@ -147,7 +172,10 @@ export class OverlayFileSystem implements FileSystem {
     return { path, sizeBefore, sizeAfter, keptBytes, inPlace }
   }
 
-  /** A file that was replaced unread may be a link, a FIFO, or somebody else's. */
+  /**
+   * Whether the wrapped file at `path` can be opened for a comparison. A file that was replaced
+   * without being read may be a link, a FIFO, or another user's.
+   */
   #canRead(path: string, { source }: Node): boolean {
     try {
       if (source !== path) this.below.open(path, 'read').close()
@@ -159,7 +187,10 @@ export class OverlayFileSystem implements FileSystem {
     }
   }
 
-  /** How many of the first `length` bytes are the same below and here. */
+  /**
+   * Returns how many bytes at the start, up to `length`, are the same in the wrapped file and in
+   * the overlay.
+   */
   #samePrefix(path: string, node: Node, length: number): number {
     const file = this.below.open(path, 'read')
     const overlay = new OverlayFile(this.below, path, node, false)
@@ -199,7 +230,10 @@ export class OverlayFileSystem implements FileSystem {
     return new OverlayFile(this.below, path, node, mode !== 'read')
   }
 
-  /** The node of a name; created for a regular file below when it is first used. */
+  /**
+   * Returns the node of a path. The node of a regular file of the wrapped file system is created at
+   * its first use.
+   */
   #node(path: string): Node | undefined {
     if (this.#names.has(path)) return this.#names.get(path)
     const stat = this.below.stat(path)
@@ -220,7 +254,10 @@ export class OverlayFileSystem implements FileSystem {
     return this.stat(path) !== undefined
   }
 
-  /** A directory, or a link to one, which the system below follows if a slash is at the end. */
+  /**
+   * Whether a path is a directory, or a link to one. The wrapped file system follows a link if the
+   * path ends in a slash.
+   */
   #isFolder(path: string): boolean {
     const stat = this.stat(path)
     return (
@@ -279,7 +316,7 @@ export class OverlayFileSystem implements FileSystem {
     this.#put(resolve(to), newNode({ isDirectory: true }))
     for (const name of this.list(from)) {
       const { isFile = false, isDirectory = false } = this.stat(join(from, name)) ?? {}
-      // A link or a pipe is nothing that is read here.
+      // Links and FIFOs are not carried over, because nothing reads them through the overlay.
       if (isFile || isDirectory) this.rename(join(from, name), join(to, name))
     }
     this.#put(resolve(from), undefined)
@@ -339,7 +376,7 @@ function newNode(
   }
 }
 
-/** Whether one of `length` bytes from `position` on was written. */
+/** Whether any of the `length` bytes from `position` on lies in a page that was written. */
 function hasPage(node: Node, position: number, length: number): boolean {
   if (node.pages.size === 0) return false
   const last = Math.floor((position + length - 1) / PAGE_BYTES)
@@ -412,7 +449,7 @@ class OverlayFile implements OpenFile {
     )
   }
 
-  /** Bytes of the file below as far as they are still seen, zeros after them. */
+  /** Reads unchanged bytes from the node's source. Bytes beyond `sourceBytes` are zeros. */
   #readSource(target: Uint8Array, targetStart: number, length: number, position: number): void {
     const { source, contents, sourceBytes } = this.#node
     const wanted = Math.max(0, Math.min(length, sourceBytes - position))
@@ -426,7 +463,7 @@ class OverlayFile implements OpenFile {
 
   write(bytes: Uint8Array, position: number): void {
     const node = this.#changing('write to')
-    // As pwrite does: nothing written makes no file longer.
+    // As with pwrite(2), an empty write does not extend the file.
     if (bytes.length === 0) return
     for (let done = 0; done < bytes.length;) {
       const at = position + done

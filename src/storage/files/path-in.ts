@@ -1,11 +1,12 @@
 import { join, sep } from 'node:path'
 
-/** An absolute path without `.`, `..` and slashes to spare. */
+/** Matches an absolute path without `.`, `..` and redundant slashes. */
 const NORMAL_PATH = /^(?:\/(?!\.\.?(?:\/|$))[^/]+)+$/
 
 /**
- * What `join` returns, in a fraction of its time: opening a log asks for two dozen paths.
- * @param name of a file or directory, as `dir` would list it
+ * Returns the same as `join(dir, name)`, in a fraction of its time. That matters because opening a
+ * log builds two dozen paths.
+ * @param name a single name, as a listing of `dir` would give it
  */
 export function pathIn(dir: string, name: string): string {
   return sep === '/' && NORMAL_PATH.test(dir) ? `${dir}/${name}` : join(dir, name)

@@ -1,3 +1,7 @@
+/**
+ * Tests whether a disk has space, usually by writing a small file and removing it again. A broker
+ * asks before it reopens a log that has failed on a full disk.
+ */
 import { accessSync, constants, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -7,24 +11,28 @@ import type { FileSystem } from './file-system.ts'
 import { isOutOfSpace } from './io-errors.ts'
 
 const PROBE_NAME = '.space.tmp'
-/** More than what the recovery of a log writes. */
+/** The size of the probe file, which is more than the recovery of a log writes. */
 const PROBE_BYTES = 256 * 1024
 
-/** Whether a file in the directory can be written, and has space: writes one and removes it. */
+/** Whether a probe file can be written in the directory. */
 export function takesData(fs: FileSystem, dir: string): boolean {
   return failureOfProbe(fs, dir) === undefined
 }
 
-/** Whether that fails for lack of space. */
+/** Whether writing a probe file in the directory fails for lack of space. */
 export function isDiskFull(fs: FileSystem, dir: string): boolean {
   return isOutOfSpace(failureOfProbe(fs, dir))
 }
 
-/** {@link isDiskFull} for a command that may not write. A read-only mount reports no free space, but is not full. */
+/**
+ * Works as {@link isDiskFull} for a command that may not write, by asking statfs(2). A read-only
+ * mount reports no free space, but does not count as full.
+ */
 export function looksFull(dir: string): boolean {
   try {
     const { blocks, bavail, bsize } = statfsSync(dir)
-    // Some mounts of buckets report no sizes. The blocks that are reserved for root do not help a broker.
+    // File systems that mount a bucket may report no sizes. `bavail` leaves out the blocks that are
+    // reserved for root, which do not help a broker.
     return blocks > 0 && bavail * bsize < PROBE_BYTES && !isReadOnly(dir)
   } catch (error) {
     if (isSystemError(error)) return false

@@ -7,17 +7,17 @@ import { type DiskType, diskTypeOf } from './disk-type.ts'
 import type { OpenDisk } from './file-system.ts'
 import { attempt, syncError } from './io-errors.ts'
 
-/** Before this version of Linux, syncfs says nothing of writes that failed. */
+/** The first version of Linux in which syncfs reports failed writes. */
 const REPORTS_FAILURES_SINCE = [5, 8] as const
 
 /**
- * The types of statfs(2) whose syncfs writes everything and reports a failure. FUSE does not pass
- * the call on to its server, overlayfs does not see the failed writes of the layer below it, and
- * some versions of ZFS report success on a suspended pool. A network's disk is left out too.
+ * The file systems whose syncfs writes everything and reports a failure. FUSE does not pass the
+ * call on to its server, overlayfs does not see the failed writes of the layer below it, and some
+ * versions of ZFS report success on a suspended pool. Network file systems are left out too.
  */
 const TRUSTED_TYPES: readonly DiskType[] = ['ext4', 'xfs', 'btrfs', 'tmpfs']
 
-/** `FileSystem.openDisk` of the real disk. */
+/** Implements `FileSystem.openDisk` for the real disk. */
 export function openDisk(path: string): OpenDisk | undefined {
   const calls = linuxCalls()
   if (calls === undefined || !isKernelSince(REPORTS_FAILURES_SINCE)) return undefined
@@ -34,7 +34,8 @@ export function openDisk(path: string): OpenDisk | undefined {
           const code = getSystemErrorName(result)
           throw Object.assign(new Error(`${code}: syncfs`), { code })
         }
-        // Before Linux 5.17, only fsync reports that the journal could not be written.
+        // Before Linux 5.17, only fsync reports that the file system's journal could not be
+        // written.
         fs.fsyncSync(fd)
       } catch (error) {
         throw syncError('sync the disk of', path, error)

@@ -1,8 +1,10 @@
 import type { WriteJob, WriteOutcome } from './writer.ts'
 
 /**
- * One job for several writes. Each begins when the one before it is written, so that a crash leaves no hole.
- * @param write gets a piece and its place in `bytes`
+ * Splits a large background write into several, and returns one job for all. Each piece begins when
+ * the previous one is written, so that a crash leaves no hole. A job that is stopped between its
+ * first and its last piece counts as `failed`.
+ * @param write begins the write of a piece, and gets the piece's position in `bytes`
  */
 export function writeInPieces(
   bytes: Uint8Array,

@@ -5,24 +5,36 @@ import { writeInPieces } from './write-in-pieces.ts'
 import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'
 import * as ring from './writer-ring.ts'
 
-/** To hand over less takes as long as to write it. */
+/**
+ * The smallest write that is handed to the thread. Handing over less takes as long as writing it.
+ */
 const LEAST_BYTES = 4096
 const RING_BYTES = 4 * 1024 * 1024
-/** More would keep the ring to itself. */
+/** The largest piece of a write. A larger piece would keep all other writes out of the ring. */
 const PIECE_BYTES = RING_BYTES / 2
-/** From so many bytes a second on, the disk may fall behind. */
+/** The bytes per second from which the broker counts as busy, because the disk may fall behind. */
 const BUSY_BYTES = 16 * 1024 * 1024
-/** While the disk keeps up, handing over a smaller write costs the event loop more than making it. */
+/**
+ * The size of a large write. While the disk keeps up, handing over a smaller one costs the event
+ * loop more than making it.
+ */
 const LARGE_BYTES = 128 * 1024
-/** Less in one turn comes from one producer, which would wait for each hand-over: that halves its rate. */
+/**
+ * The bytes in one turn of the event loop from which it counts as crowded with producers. Less
+ * comes from a single producer, which would wait for each hand-over, and that halves its rate.
+ */
 const CROWDED_BYTES = 128 * 1024
+/** How long writes are handed over after a short wait, or after several were under way at once. */
 const CROWD_MS = 100
-/** A write or a sync that takes longer has had to wait, for the disk or only for a core. */
+/**
+ * A write or a sync that takes longer than this has had to wait, for the disk or only for a core.
+ */
 const WAITED_MS = 3
-/** After a write of the event loop that took so long, the disk counts as behind */
+/** A write that takes longer than this shows that the disk is behind. */
 const SLOW_MS = 20
-/** for this time. */
+/** How long the disk counts as behind after such a slow write. */
 const BEHIND_MS = 5000
+/** How long the broker counts as busy, and the interval at which an idle thread is ended. */
 const IDLE_MS = 30_000
 
 class Job implements WriteJob {
@@ -30,10 +42,10 @@ class Job implements WriteJob {
   readonly bytes: Uint8Array
   readonly position: number
   readonly hold: () => HeldDescriptor
-  /** Its fields while it is in the ring. */
+  /** The job's slot in the ring, once it has one. */
   slot: Int32Array | undefined
   held: HeldDescriptor | undefined
-  /** When it got its slot. */
+  /** The time at which the job got its slot. */
   begunMs = 0
   #outcome: WriteOutcome | undefined
   #resolve: (() => void) | undefined
@@ -49,7 +61,7 @@ class Job implements WriteJob {
     return this.#outcome !== undefined
   }
 
-  /** Whether it has a slot that the thread has not finished. */
+  /** Whether the job has a slot that the thread has not finished. */
   get isInThread(): boolean {
     return this.slot !== undefined && Atomics.load(this.slot, ring.STATE) <= ring.BEGUN
   }
@@ -72,26 +84,28 @@ class Job implements WriteJob {
 }
 
 /**
- * A thread that writes for a busy event loop. A write to the page cache waits whenever the disk is behind, up to seconds. The thread
- * starts when much is written or a write has waited, and ends after a while without work; it keeps the process alive only while it has some.
+ * A thread that writes on behalf of a busy event loop. A write to the page cache blocks whenever
+ * the disk is behind, for up to seconds. The thread starts when much is written or a write has had
+ * to wait, and ends after a while without work. It keeps the process alive only while it has work.
  *
- * Writing on the event loop is faster, so a busy broker hands small writes over only while the disk shows that it makes them wait.
- * If it never did, other clients would wait more than twice as long (`npm run attack -- --only full-speed`).
+ * Writing on the event loop is faster, so a busy broker hands small writes over only while the disk
+ * makes them wait. If it never did, other clients would wait more than twice as long (`npm run
+ * attack -- --only full-speed`).
  */
 export class WriterThread implements Writer {
   readonly #slotCount: number
   #running: { readonly worker: Worker; readonly memory: ring.WriterRing } | undefined
   #isReady = false
-  /** Those without a slot, in their order. */
+  /** The jobs that wait for a slot, in order. */
   readonly #waiting = new Set<Job>()
-  /** Those with one, in their order. */
+  /** The jobs that have a slot, in order. */
   readonly #begun: Job[] = []
   #room: Promise<void> | undefined
   #onRoom: (() => void) | undefined
-  /** How many of those that wait it is for. */
+  /** How many waiting jobs must still get a slot before `#room` resolves. */
   #beforeRoom = 0
   #nextSlot = 0
-  /** Where the bytes of the last of them end. */
+  /** The position in the ring buffer at which the bytes of the last begun job end. */
   #end = 0
   #idle: NodeJS.Timeout | undefined
   #secondEndMs = 0
@@ -99,12 +113,15 @@ export class WriterThread implements Writer {
   #bytesThisTurn = 0
   #busyUntilMs = 0
   #takesAllUntilMs = 0
-  /** Until then writes are expected to wait for the disk. */
+  /** The time until which writes are expected to wait for the disk. */
   #waitsUntilMs = 0
-  /** When the sync in the background began, while there is one. */
+  /** The time at which the running background sync began, or Infinity if none runs. */
   #syncingSinceMs = Infinity
 
-  /** @param slotCount writes that hold a descriptor at a time */
+  /**
+   * @param slotCount the most writes that are in the ring at a time, each of which pins a
+   * descriptor
+   */
   constructor(slotCount: number) {
     this.#slotCount = slotCount
   }
@@ -115,17 +132,22 @@ export class WriterThread implements Writer {
     const isCrowded = this.#isBusy(now, length) && this.#isCrowded(length)
     if (isCrowded && length >= LARGE_BYTES) this.#expectWaitsFor(CROWD_MS)
     const mayWait = this.#mayWait(now)
-    // Several write at the same time, so none loses by the hand-over.
+    // Several writes are under way at once, so none is slowed by the hand-over.
     if (mayWait && this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
     const isWanted = now < this.#takesAllUntilMs || (isCrowded && mayWait)
-    // A crowd's thread must be ready when the disk falls behind.
+    // The thread also starts for a crowded event loop, so that it is ready when the disk falls
+    // behind.
     if ((isWanted || isCrowded) && this.#idle === undefined) this.#tryToStart()
     if (!isWanted) return false
-    // It may be ready by the time that a large one has its turn.
+    // A write of several pieces is accepted even while the thread starts, because the thread may be
+    // ready for the later pieces.
     return this.#isReady || length > PIECE_BYTES
   }
 
-  /** Whether a write may have to wait: another one has or still does, or the disk is working on a sync. */
+  /**
+   * Whether a write may have to wait: another one has waited lately or still does, or the disk is
+   * working on a sync.
+   */
   #mayWait(now: number): boolean {
     if (now < this.#waitsUntilMs || now - this.#syncingSinceMs > WAITED_MS) return true
     const oldest = this.#begun[0]
@@ -185,13 +207,16 @@ export class WriterThread implements Writer {
     return (this.#room ??= new Promise((resolve) => (this.#onRoom = resolve)))
   }
 
-  /** If the thread cannot start, the event loop writes itself until the next attempt. */
+  /**
+   * Starts the thread. If that fails, the event loop makes the writes itself until the next
+   * attempt.
+   */
   #tryToStart(): void {
     this.#idle = setTimeout(() => this.#endIfIdle(), IDLE_MS).unref()
     try {
       this.#running = this.#start()
     } catch {
-      // The system has no thread, or no memory.
+      // The system has no thread or no memory left.
     }
   }
 
@@ -213,7 +238,10 @@ export class WriterThread implements Writer {
     return { worker, memory }
   }
 
-  /** The thread has died. The event loop writes what is left, and all that comes until the next attempt. */
+  /**
+   * Handles the death of the thread. The event loop makes the remaining writes itself, and all
+   * further ones until the next attempt to start it.
+   */
   #abandon(): void {
     this.#running = undefined
     this.#isReady = false
@@ -235,6 +263,7 @@ export class WriterThread implements Writer {
     this.#isReady = false
   }
 
+  /** Ends the jobs that the thread has finished, and gives their slots to waiting jobs. */
   #collect(): void {
     for (let job = this.#begun[0]; job?.slot !== undefined; job = this.#begun[0]) {
       if (job.isInThread) break
@@ -246,6 +275,7 @@ export class WriterThread implements Writer {
     if (this.#begun.length === 0) this.#running?.worker.unref()
   }
 
+  /** Moves waiting jobs into the ring while it has room. */
   #fill(): void {
     for (const job of this.#waiting) {
       const start = this.#placeFor(job.bytes.length)
@@ -254,13 +284,17 @@ export class WriterThread implements Writer {
       this.#waiting.delete(job)
       if (!job.isOver) this.#begin(job, start)
     }
-    // Not for later ones: the pieces of large batches follow each other for long.
+    // `#room` does not wait for jobs that came after it, because the pieces of large batches can
+    // follow each other for a long time.
     if (this.#beforeRoom > 0) return
     this.#onRoom?.()
     this.#room = this.#onRoom = undefined
   }
 
-  /** Undefined if the ring is full. */
+  /**
+   * Returns the position in the ring buffer for a write of this length, or undefined if the ring is
+   * full.
+   */
   #placeFor(length: number): number | undefined {
     const first = this.#begun[0]?.slot?.[ring.START]
     if (first === undefined) return 0
@@ -274,7 +308,7 @@ export class WriterThread implements Writer {
     try {
       if (this.#isReady) job.held = job.hold()
     } catch {
-      // Who makes the write itself then meets the same failure.
+      // The caller then makes the write itself, and gets the same failure.
     }
     if (this.#running === undefined || job.held === undefined) {
       job.stop()
@@ -283,7 +317,7 @@ export class WriterThread implements Writer {
     const { worker, memory } = this.#running
     const at = this.#nextSlot * ring.SLOT_FIELDS
     const slot = (job.slot = memory.slots.subarray(at, at + ring.SLOT_FIELDS))
-    // `set` copies into shared memory byte by byte.
+    // `fill` is used because `set` copies into shared memory byte by byte.
     Buffer.from(memory.bytes.buffer, start, job.bytes.length).fill(job.bytes)
     job.begunMs = performance.now()
     slot[ring.TOOK_MS] = 0

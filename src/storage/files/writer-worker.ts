@@ -3,7 +3,9 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { performance } from '../../base/platform/timers.ts'
 import * as ring from './writer-ring.ts'
 
-// Entry of the thread of `WriterThread`. It never returns to its event loop.
+// The entry of the thread of `WriterThread` (storage/files/writer-thread.ts). It waits for each
+// slot of the shared ring in turn, makes the slot's write unless that was cancelled, and notifies
+// the event loop. It never returns to its own event loop.
 const { slots, bytes, isTold } = workerData as ring.WriterRing
 parentPort?.postMessage('ready')
 for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
@@ -15,7 +17,10 @@ for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
   if (Atomics.exchange(isTold, 0, 1) === 0) parentPort?.postMessage('ended')
 }
 
-/** Why a write fails is not told: the event loop makes it again. */
+/**
+ * Makes the write of a slot, and returns the slot's new state. The reason for a failure is not
+ * passed on, because the event loop repeats a failed write itself.
+ */
 function write(slot: number): number {
   const field = (index: number): number => slots[slot + index] ?? -1
   const length = field(ring.LENGTH)

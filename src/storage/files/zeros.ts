@@ -1,3 +1,6 @@
+/**
+ * Finds and skips the runs of zeros that preallocation leaves at the end of indexes and segments.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
@@ -17,16 +20,21 @@ export function isZeroBytes(bytes: Buffer): boolean {
   return true
 }
 
-/** Whether every byte of a file from `from` up to but excluding `end` is zero. All are read, because some mounts report holes where there is data. */
+/**
+ * Whether every byte of a file from `from` up to but excluding `end` is zero. All bytes are read,
+ * because some file systems report holes where there is data.
+ */
 export function isZero(file: OpenFile, from: number, end: number): boolean {
-  // Most bytes are not zero, which a small read shows.
+  // A small first read usually finds a byte that is not zero.
   const rest = Math.min(from + FIRST_WINDOW_BYTES, end)
   return isZeroRange(file, [from, rest]) && isZeroRange(file, [rest, end])
 }
 
 /**
- * The parts of the first bytes of an index that may have entries. Preallocated space is a hole, and reading it would fill the page
- * cache with zeros. Entries follow each other from the start, so the first bytes of the last hole show whether the mount is right.
+ * Returns the ranges below `end` of an index that may have entries. Preallocated space is a hole,
+ * and reading it would fill the page cache with zeros. Entries follow each other from the start, so
+ * reading the first bytes of the last hole shows whether the file system has reported it correctly.
+ *
  * Only Linux reports holes. On other systems, and in a copy without holes, all the zeros are read.
  */
 function dataRanges(file: OpenFile, end: number): readonly ByteRange[] {
@@ -49,8 +57,9 @@ function isZeroRange(file: OpenFile, [from, end]: ByteRange): boolean {
 }
 
 /**
- * How many of the first `slots` slots of an index file there are without the slots of zeros at the end. The index of an
- * active segment ends in megabytes of them, which are too many to look at one byte at a time.
+ * Returns how many of the first `slots` slots of an index file are in use, which excludes the slots
+ * of zeros at the end. The index of an active segment ends in megabytes of zeros, too many to
+ * examine byte by byte.
  */
 export function usedSlots(file: OpenFile, slots: number, entryBytes: number): number {
   let window = Buffer.allocUnsafe(FIRST_WINDOW_BYTES)
@@ -66,7 +75,7 @@ export function usedSlots(file: OpenFile, slots: number, entryBytes: number): nu
   return 0
 }
 
-/** The position of the last byte that is not zero; -1 if there is none. */
+/** Returns the position of the last byte that is not zero, or -1 if there is none. */
 function lastNonZero(bytes: Buffer): number {
   let end = bytes.length
   while (end > FIRST_WINDOW_BYTES && isZeroBytes(bytes.subarray(end - FIRST_WINDOW_BYTES, end))) {
@@ -76,11 +85,11 @@ function lastNonZero(bytes: Buffer): number {
 }
 
 /**
- * Copies bytes to the end of another file, and leaves holes for runs of zeros. An index may end in
- * 10 MB of them, and a preallocated segment in a gigabyte.
+ * Copies a range of a file to the end of another file, and leaves holes for runs of zeros. An index
+ * may end in 10 MB of them, and a preallocated segment in a gigabyte.
  *
- * @param source the holes of an index are not read
- * @param position the size of the target
+ * @param source the file and the range. With `isIndex`, its holes are not even read.
+ * @param position the present size of the target
  */
 export function copyWithHoles(
   source: { readonly file: OpenFile; readonly range: ByteRange; readonly isIndex: boolean },
@@ -107,7 +116,10 @@ export function copyWithHoles(
   target.truncate(position + end - from)
 }
 
-/** Whether an index was not trimmed to its entries. */
+/**
+ * Whether the last slot of an index is all zeros, which shows that the index was not trimmed to its
+ * entries.
+ */
 export function endsInZeroSlot(fs: FileSystem, path: string, entryBytes: number): boolean {
   return closeAfter(fs.open(path, 'read'), (file) => {
     const entries = Math.floor(file.size() / entryBytes)

@@ -1,3 +1,7 @@
+/**
+ * Lets a broker open the logs of a cleanly closed log directory before it locks that directory, and
+ * guarantees that this changes nothing (`LogManager.openBeforeLock`).
+ */
 import { basename } from 'node:path'
 import type {
   FileStat,
@@ -10,7 +14,10 @@ import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
-/** Something would have been changed that may not be changed yet. No KafkatsError: it says nothing about the directory. */
+/**
+ * Thrown for an attempt to change a file before the log directory is locked. It is no KafkatsError,
+ * because it does not show a fault of the directory.
+ */
 export class ChangeRefused extends Error {
   constructor(path: string) {
     super(`${path} may not be changed yet`)
@@ -21,26 +28,31 @@ const ABSENT = 'absent'
 const FOLDER = 'folder'
 
 /**
- * Another file system before its log directory is locked: it can be read, and every change throws {@link ChangeRefused}. It
- * remembers what it showed, so that {@link firstChange} finds what others wrote before the lock was taken. Locks are left
- * out. From {@link allowChanges} on every call is passed on.
+ * Wraps a file system while its log directory is not locked yet. Reads are passed on, and every
+ * change throws {@link ChangeRefused}. It remembers the status and the listings that it has
+ * returned, so that {@link firstChange} can find what other processes wrote before the lock was
+ * taken. Lock files are left out of that comparison. After {@link allowChanges} every call is
+ * passed on.
  */
 export class BeforeLockFileSystem extends ForwardingFileSystem {
-  /** What paths showed when they were first looked at. */
+  /** The fingerprint of each path's status when it was first examined. */
   readonly #seen = new Map<string, string>()
-  /** The names in directories. */
+  /** The names in each directory when it was first listed, joined into one string. */
   readonly #listed = new Map<string, string>()
-  /** The same with what each is. */
+  /** The entries of each directory when they were first requested with their kinds. */
   readonly #entries = new Map<string, FolderEntries>()
   #isBeforeLock = true
   #hasRefused = false
 
-  /** A change was refused, even if the caller went on without it. */
+  /** Whether a change was refused, even if the caller has caught the error and continued. */
   get hasRefused(): boolean {
     return this.#hasRefused
   }
 
-  /** For reading what may change before the lock is taken: {@link firstChange} does not look at it. */
+  /**
+   * The wrapped file system, for reading files that may change before the lock is taken.
+   * {@link firstChange} ignores such reads.
+   */
   get unwatched(): FileSystem {
     return this.below
   }
@@ -52,11 +64,15 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
     this.#entries.clear()
   }
 
-  /** The first path that differs from what was read here; undefined if all is the same. */
+  /**
+   * Returns the first path that has changed since it was read through this file system, or
+   * undefined if none has.
+   */
   firstChange(): string | undefined {
     for (const [path, before] of this.#seen) {
       const now = shown(this.below.stat(path))
-      // The lock of a new log directory is in a directory that was made for it.
+      // An empty directory that was absent is no change: a new log directory was created to hold
+      // the lock.
       const isNewFolder = before === ABSENT && now === FOLDER && this.#namesIn(path) === ''
       if (now !== before && !isNewFolder) return path
     }
@@ -136,7 +152,7 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
   }
 
   override remove(path: string): void {
-    // Nothing to remove is no change.
+    // Removing a file that does not exist is no change.
     if (this.#isBeforeLock && !this.exists(path)) return
     this.ensureAllowed(path)
     this.below.remove(path)
@@ -163,7 +179,9 @@ export class BeforeLockFileSystem extends ForwardingFileSystem {
   }
 }
 
-/** A file that was opened for writing before anything may be written. */
+/**
+ * A file that was opened for writing before the lock. Its writes throw until changes are allowed.
+ */
 class BeforeLockFile extends ForwardingFile {
   readonly #system: BeforeLockFileSystem
 
@@ -205,6 +223,7 @@ class BeforeLockFile extends ForwardingFile {
   }
 }
 
+/** Returns a string that differs whenever the file has changed. */
 function shown(stat: FileStat | undefined): string {
   if (stat === undefined) return ABSENT
   return stat.isDirectory ? FOLDER : `${stat.size} ${stat.mtimeMs} ${stat.inode}`

@@ -1,3 +1,9 @@
+/**
+ * Keeps kafkats from writing in a log directory while a broker or another writer uses it, and tells
+ * readers whether a log has a live writer. The evidence is the directory's `.lock`: a running Kafka
+ * holds an OS lock on that file, and kafkats also writes its process into it
+ * (storage/locks/lock-owner.ts).
+ */
 import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -14,13 +20,13 @@ import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
 import { againIfRemoved } from './racing.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
-/** How the guard learns of OS locks; tests put their own in its place. */
+/** The system calls with which OS locks are examined and taken. Tests substitute their own. */
 export interface LockProbe {
   /** See {@link isPosixLocked}. */
   readonly isLocked?: (path: string) => boolean | undefined
-  /** The text of `/proc/locks`; undefined if the system has none. */
+  /** Returns the text of `/proc/locks`, or undefined if the system has none. */
   readonly locks: () => string | undefined
-  /** The inode of a file. */
+  /** Returns the inode of a file. */
   readonly inode: (path: string) => bigint
   /** Takes an OS lock on an open file, see {@link tryPosixLock}. */
   readonly lock: (fd: number) => 'acquired' | 'held' | 'unavailable'
@@ -34,23 +40,24 @@ const SYSTEM: LockProbe = {
 }
 
 /**
- * What `.lock` in a log directory shows:
+ * The state of the `.lock` in a log directory:
  *
- *   free      nothing writes there
+ *   free      no broker writes there
  *   held      a process holds an OS lock on it: a broker runs
  *   unknown   the file is there, and either this system does not list its locks, or no clean marker
  *             shows that the broker stopped
  */
 export type RootLockState = 'free' | 'held' | 'unknown'
 
-/** Examines a log directory's `.lock`; changes nothing. */
+/** Examines a log directory's `.lock`, and changes nothing. */
 export function rootLockState(
   fs: FileSystem,
   root: string,
   probe: LockProbe = SYSTEM,
 ): RootLockState {
   const path = join(root, ROOT_LOCK_NAME)
-  // A running broker always has the file; one of ours names its writer and is examined when it is taken.
+  // A running broker always has the file. A file that names a live kafkats without an OS lock also
+  // counts as free here, because it is checked when the lock is taken.
   if (!fs.exists(path)) return 'free'
   const isLocked = isLockedBy(probe, path)
   if (isLocked === true) return 'held'
@@ -73,14 +80,16 @@ export function mayBrokerRun(fs: FileSystem, root: string): boolean {
 }
 
 /**
- * Throws PartitionLockedError if a broker writes in a log directory, or might. A dry run only notes that.
+ * Throws PartitionLockedError if a broker writes in a log directory, or might. A dry run only tells
+ * the user so.
  *
- * After a crash, a writer such as `append` goes on if it can take the system's lock. A repair is
+ * After a crash, a writer such as `append` continues if it can take the OS lock. A repair is
  * stricter, and needs `brokerIsStopped`: it removes data, and a free lock proves too little,
- * because somebody may have deleted the `.lock` that a running broker holds. A repair is known by
- * its plan, which comes first and runs on a file system in memory.
+ * because somebody may have deleted the `.lock` that a running broker holds. No option tells the
+ * two apart. A repair first runs on an in-memory file system, where the OS lock cannot be taken.
  *
- * @param options.brokerIsStopped the user has seen to it: only an OS lock is believed more
+ * @param options.brokerIsStopped the user asserts that no broker runs. Only a held OS lock
+ * overrules that.
  */
 export function ensureNoBroker(
   fs: FileSystem,
@@ -112,8 +121,9 @@ function refuseBroker(
         case 'unavailable': {
           const isUsed = isInUse(file)
           if (isUsed === true) throw heldError(fs, root)
-          // Kafka locks a dead kafkats's file without changing it, so the name in it is not enough. An empty file stays
-          // unknown, because Kafka often runs in a virtual machine here, whose locks may not show.
+          // Kafka locks the file of a dead kafkats without changing it, so the owner in the file is
+          // not enough: the file must be unused too. An empty file stays unknown, because on macOS
+          // and Windows Kafka often runs in a virtual machine, whose locks may not show.
           if (isUsed === false && readLockOwner(fs, file) !== undefined) return
           if (options.brokerIsStopped === true) return
         }
@@ -131,10 +141,15 @@ function refuseBroker(
   }
 }
 
+/**
+ * Makes the error for a log directory that is in use, and names the holder as well as the lock file
+ * allows.
+ */
 function heldError(fs: FileSystem, root: string): PartitionLockedError {
   const file = join(root, ROOT_LOCK_NAME)
   const owner = readLockOwner(fs, file)
-  // Kafka locks the file of a kafkats that was killed without changing it.
+  // The named owner must be alive, because Kafka locks the file of a killed kafkats without
+  // changing it.
   if (owner?.isMirror === true && isOwnerAlive(owner, file) !== false) {
     return new PartitionLockedError(
       `a mirror is running on ${root}: process ${owner.pid} of ${owner.host} holds ${file}`,
@@ -168,8 +183,8 @@ function heldError(fs: FileSystem, root: string): PartitionLockedError {
 }
 
 /**
- * Tries to take the OS lock of a broker: success means that none runs. The lock is released again.
- * A plan in memory never takes it.
+ * Tries to take a broker's OS lock, and releases it again. Success shows that no broker runs. On an
+ * in-memory file system the lock is `unavailable`.
  */
 function tryLock(
   fs: FileSystem,
@@ -182,8 +197,9 @@ function tryLock(
 }
 
 /**
- * Takes the OS lock on a log directory's `.lock`, which exists, so that no broker starts before the file is closed.
- * Throws PartitionLockedError if a broker was faster; if the system has no such call, the file alone has to do.
+ * Takes the OS lock on a log directory's existing `.lock`, so that no broker starts until the
+ * returned file is closed. If the system has no such lock, the file alone has to do.
+ * @throws PartitionLockedError if a broker was faster
  */
 export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): HeldFile {
   const path = join(root, ROOT_LOCK_NAME)
@@ -210,7 +226,8 @@ function heldBy(fd: number, inode: HeldFile['inode']): HeldFile {
 }
 
 /**
- * The OS lock alone, on a `.lock` that is created if it is missing: a full disk takes no text that names the writer.
+ * Takes only the OS lock, on a `.lock` that is created empty if it is missing. It is for a full
+ * disk, which has no space for the text that names the writer.
  * @returns undefined if the system has no such lock, or another process holds it
  */
 export function holdEmptyRootLock(
@@ -225,8 +242,10 @@ export function holdEmptyRootLock(
 }
 
 /**
- * Whether a process is known to write to a partition directory: a running kafkats, or the broker of its log directory. Where the system
- * does not show locks, a running broker looks like the copy of a crashed one, and both count as no writer.
+ * Whether a process is known to write to a partition directory: a running kafkats, or the broker of
+ * its log directory. Where the system does not show locks, a running broker looks like the copy of
+ * a crashed one, and both count as no writer.
+ * @param logDir the partition's log directory, or undefined to check only the partition's own lock
  */
 export function hasLiveWriter(
   fs: FileSystem,
@@ -244,12 +263,14 @@ export function hasLiveWriter(
 }
 
 /**
- * {@link hasLiveWriter} for a caller that asks whether a writer explains a short log. A command or a program locks each
- * partition that it writes to, so its lock of the log directory excuses none of the others.
+ * Works as {@link hasLiveWriter} for a caller that asks whether a writer explains why a log is
+ * short. A command or `openLog` locks each partition that it writes to, so its lock on the log
+ * directory does not count for the other partitions.
  */
 export function isLogInUse(fs: FileSystem, dir: string, root: string | undefined): boolean {
   const owner = root === undefined ? undefined : readLockOwner(fs, join(root, ROOT_LOCK_NAME))
-  // Kafka locks the file of a kafkats that was killed without changing it.
+  // The named owner must be running, because Kafka locks the file of a killed kafkats without
+  // changing it.
   const locksPartitions = owner?.isBroker === false && isProcessRunning(owner) === true
   return hasLiveWriter(fs, dir, locksPartitions ? undefined : root)
 }
@@ -258,7 +279,11 @@ function isLockedBy(probe: LockProbe, path: string): boolean | undefined {
   return probe.isLocked?.(path) ?? isListed(probe, path)
 }
 
-/** The last but two fields of a line of /proc/locks is `major:minor:inode`; device numbers differ on some file systems. */
+/**
+ * Whether `/proc/locks` lists a lock on a file, or undefined if the system has no such list. The
+ * third field from the end of a line is `major:minor:inode`. Only the inode is compared, because
+ * the device numbers differ on some file systems.
+ */
 function isListed(probe: LockProbe, path: string): boolean | undefined {
   const locks = probe.locks()
   if (locks === undefined) return undefined

@@ -1,3 +1,8 @@
+/**
+ * Recognizes a log directory, which is one entry of a broker's `log.dirs`, and reads what its
+ * checkpoints record about a partition. A writer must respect the lock and the checkpoints of the
+ * log directory that its partition is in.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { checkpointedName, parsePartitionFolder, PARTITION_METADATA_NAME } from '../files/names.ts'
@@ -13,9 +18,12 @@ import { rereadOffsetCheckpoint } from '../checkpoints/parsed-checkpoints.ts'
 import { findStartInEpochs, isBlankCheckpoint } from '../checkpoints/salvaged-starts.ts'
 import { isDryRunBesideWriter } from './dry-run-locks.ts'
 
-/** Its existence in a log directory means that every log there was closed. */
+/** The clean marker. Its existence in a log directory means that every log there was closed. */
 export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
-/** A broker holds an OS lock on it while it runs, and removes it when it stops orderly. */
+/**
+ * The lock file of a log directory. A broker holds an OS lock on it while it runs, and removes it
+ * at an orderly stop.
+ */
 export const ROOT_LOCK_NAME = '.lock'
 
 const MARKS_OF_A_ROOT = [
@@ -27,14 +35,17 @@ const MARKS_OF_A_ROOT = [
   CLEAN_SHUTDOWN_NAME,
 ]
 
-/** What a log directory records about one of its partitions; undefined if it records nothing. */
+/**
+ * The offsets that a log directory records for one of its partitions. An offset is undefined if its
+ * checkpoint has no line for the partition.
+ */
 export interface RootState {
-  /** The log directory, absolute. */
+  /** The absolute path of the log directory. */
   readonly root: string
   readonly recoveryPoint: bigint | undefined
   readonly logStartOffset: bigint | undefined
   readonly highWatermark: bigint | undefined
-  /** The broker closed all logs. */
+  /** Whether the clean marker exists, so that the broker has closed all logs. */
   readonly cleanShutdown: boolean
 }
 
@@ -44,8 +55,10 @@ export function isDataRoot(fs: FileSystem, dir: string): boolean {
 }
 
 /**
- * Whether the lock and the checkpoints of a log directory apply to a directory in it. No broker opens a program's log with a free
- * name, so that is the same log wherever it lies. The renamed copy of a broker's partition has a topic id.
+ * Whether the lock and the checkpoints of a log directory apply to a directory in it. They do if it
+ * is named like a partition, or has a topic id, as the renamed copy of a broker's partition does.
+ * No broker opens a program's log with another name, so such a log behaves the same wherever it
+ * lies.
  */
 export function belongsToRoot(fs: FileSystem, root: string, folder: string): boolean {
   return (
@@ -54,7 +67,10 @@ export function belongsToRoot(fs: FileSystem, root: string, folder: string): boo
   )
 }
 
-/** The log directory of a partition directory, which need not exist; undefined for a directory that belongs to none. */
+/**
+ * Returns the log directory of a partition directory, or undefined if it belongs to none. The
+ * partition directory need not exist.
+ */
 export function dataRootOf(fs: FileSystem, partitionDir: string): string | undefined {
   const dir = resolve(partitionDir)
   const root = dirname(dir)
@@ -62,7 +78,7 @@ export function dataRootOf(fs: FileSystem, partitionDir: string): string | undef
 }
 
 /**
- * Reads what the log directory of a partition directory knows about it; changes nothing.
+ * Reads what the log directory of a partition directory records about it, and changes nothing.
  * @returns undefined for a directory that is in no log directory
  * @throws CorruptCheckpointError for a checkpoint that cannot be read
  */
@@ -88,6 +104,7 @@ export function readRootState(
     highWatermark: offsetIn(REPLICATION_OFFSET_CHECKPOINT_NAME),
     cleanShutdown: fs.exists(join(root, CLEAN_SHUTDOWN_NAME)),
   }
-  // A running broker's checkpoint lags by seconds, and it will write a later one when it stops.
+  // A dry run beside a running broker ignores the high watermark. That checkpoint lags by seconds,
+  // and the broker will write a later one when it stops.
   return isDryRunBesideWriter(fs, partitionDir) ? { ...state, highWatermark: undefined } : state
 }

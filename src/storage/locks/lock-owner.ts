@@ -1,6 +1,7 @@
 /**
- * A partition's `.lock` names its writer, which keeps the file open and locked. This file reads
- * whom a lock names, and tells a dead writer from a live one.
+ * A `.lock` that kafkats has written names its writer in JSON, and the writer keeps the file open
+ * and locked (storage/locks/partition-lock.ts). This file parses that owner, and decides whether it
+ * is still alive.
  */
 import { type BigIntStats, fstatSync, readlinkSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -8,31 +9,38 @@ import { readProc } from '../../base/platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import { isOnLocalDisk, isPosixLocked, unlessRefused } from './posix-lock.ts'
 
-/** A process as a lock names it. */
+/** The process that a lock file names. */
 export interface LockOwner {
   readonly pid: number
   readonly host: string
-  /** When the process began, in the kernel's own unit; distinguishes it from a later process with the same number. */
+  /**
+   * The time at which the process began, in the kernel's own unit, or empty if it is unknown. It
+   * distinguishes the process from a later one with the same pid.
+   */
   readonly startTime: string
-  /** The file is on a local disk, and the process has held an OS lock on it since before it got its name. */
+  /**
+   * Set if the file is on a local disk, and the process took an OS lock on it before the file got
+   * its final name. A free OS lock then proves that the writer is dead.
+   */
   readonly hasOsLock?: true
   /**
-   * Where `pid` is valid, on Linux. Two containers may have one host name.
+   * The namespace in which `pid` is valid, on Linux. Two containers may have the same host name.
    * @internal
    */
   readonly pidNamespace?: string
   /**
-   * What a writer without {@link hasOsLock} holds instead.
+   * The open lock file of a writer without {@link hasOsLock}.
    * @internal
    */
   readonly file?: OpenLockFile
   /**
-   * It holds a log directory as a mirror, which a refusal tells.
+   * Set if the process holds a log directory as a mirror. It only changes the message of a refusal.
    * @internal
    */
   readonly isMirror?: true
   /**
-   * It holds a log directory for a command or for `openLog`, which a refusal tells.
+   * False if the process holds a log directory for a command or for `openLog`, which lock each
+   * partition too. It is absent for a broker.
    * @internal
    */
   readonly isBroker?: false
@@ -46,13 +54,19 @@ interface FileId {
 /** The lock file as its writer keeps it open. */
 interface OpenLockFile extends FileId {
   readonly fd: number
-  /** The writer has an OS lock on it, which another machine or another mount may not show. */
+  /**
+   * Whether the writer has an OS lock on the file, which another machine or another mount of the
+   * file system may not show.
+   */
   readonly isLocked: boolean
 }
 
 type Unchecked<Shape> = Partial<Record<keyof Shape, unknown>>
 
-/** Undefined for a lock without an owner: its writer gave up. */
+/**
+ * Parses the owner in the bytes of a lock file. Returns undefined if there is none, as after its
+ * writer has abandoned the log and emptied the file.
+ */
 export function ownerIn(bytes: Buffer): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(bytes.toString('utf8'))
@@ -89,13 +103,16 @@ function isOpenLockFile(value: unknown): value is OpenLockFile {
   )
 }
 
-/** What never changes in a process. A repair takes thousands of locks, and each would read it from `/proc`. */
+/**
+ * The cached facts about this process that never change. A repair takes thousands of locks, and
+ * each would otherwise read them from `/proc`.
+ */
 let ownStart: Pick<LockOwner, 'startTime' | 'pidNamespace'> | undefined
 
-/** This process as a lock names it. */
+/** Returns this process as the owner of a lock. */
 export function thisProcess(): LockOwner {
   const start = ownStart ?? readOwnStart()
-  // A read that has failed may succeed later.
+  // Incomplete facts are not cached, because a read that has failed may succeed later.
   if (start.startTime !== '' && start.pidNamespace !== undefined) ownStart = start
   return { pid: process.pid, host: hostname(), ...start }
 }
@@ -116,7 +133,10 @@ function ownPidNamespace(): string | undefined {
   }
 }
 
-/** Whether the process id of an owner is from another pid namespace. A lock without one counts as from this one. */
+/**
+ * Whether the pid of an owner is from another pid namespace of this host. An owner without a
+ * namespace counts as from this one.
+ */
 export function isInOtherContainer(owner: LockOwner): boolean {
   const { host, pidNamespace } = owner
   return host === hostname() && pidNamespace !== undefined && pidNamespace !== ownPidNamespace()
@@ -146,7 +166,8 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   const isRunning = isProcessRunning(owner)
   if (isRunning !== true || file === undefined) return isRunning
   const found = unlessRefused(() => idOf(statSync(path, { bigint: true })))
-  // Another mount of the same directory may have inodes and locks of its own.
+  // Another mount of the same directory may have inodes and locks of its own, so the running owner
+  // counts as alive.
   if (found?.device !== file.device) return true
   return isLocked ?? (found.inode === file.inode && !isClosedHere(owner, file))
 }
@@ -173,7 +194,10 @@ function idOf({ dev, ino }: BigIntStats): FileId {
   return { device: String(dev), inode: String(ino) }
 }
 
-/** Whether the process that a lock names runs; `unknown` for one of another host or container. */
+/**
+ * Whether the process that a lock names is running. It is `unknown` for a process of another host
+ * or container.
+ */
 export function isProcessRunning(owner: LockOwner): boolean | 'unknown' {
   if (owner.host !== hostname() || isInOtherContainer(owner)) return 'unknown'
   try {
@@ -182,12 +206,15 @@ export function isProcessRunning(owner: LockOwner): boolean | 'unknown' {
     if (osErrorCode(error) !== 'EPERM') return false
   }
   const stat = statOf(owner.pid)
-  // A dead process that its parent has not asked after still answers to signals, in some containers for ever.
+  // A zombie is dead but still answers to signals, in some containers for ever.
   if (stat?.state === 'Z') return false
   return stat === undefined || owner.startTime === '' || stat.startTime === owner.startTime
 }
 
-/** Fields 3 and 22 of /proc/PID/stat, after the command's name, which may hold blanks; undefined if there is no /proc. */
+/**
+ * Returns fields 3 and 22 of `/proc/PID/stat`, or undefined if there is no `/proc`. They are
+ * counted from the end of the command's name, which may hold spaces.
+ */
 function statOf(
   pid: number,
 ): { readonly state: string | undefined; readonly startTime: string | undefined } | undefined {

@@ -1,3 +1,11 @@
+/**
+ * The lock with which a kafkats writer keeps other writers out of a directory. It is a file `.lock`
+ * that names the writer's process (storage/locks/lock-owner.ts), and on which the writer also holds
+ * an OS lock if it can. A lock that is left behind shows that the log was not closed.
+ *
+ * The file is written as `.lock.N.new` and then linked to `.lock`, so that it appears atomically.
+ * To take over the lock of a dead writer, the next writer first renames it to `.lock.N.tmp`.
+ */
 import { closeSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -25,22 +33,29 @@ import { againIfRemoved } from './racing.ts'
 import { PARTITION_LOCK_NAME } from '../files/names.ts'
 
 const MAX_LOCK_BYTES = 4096
-/** A dead lock that was put aside; if it remains, it shows, as the lock itself does, that the log was not closed. */
+/**
+ * Matches a dead writer's lock that was renamed during a takeover. If it remains, it shows that the
+ * log was not closed, as the lock itself does.
+ */
 const ASIDE_NAME = /^\.lock\.\d+\.tmp$/
-/** A lock that was being written when its writer died. */
+/** Matches a lock that was still being written when its writer died. */
 const NEW_NAME = /^\.lock\.\d+\.new$/
 
-/** Locks that this process has given up, and that still name it, because the disk did not let it empty them, or their directory was away. */
+/**
+ * The locks that this process has abandoned but that still name it, because the disk refused to
+ * empty them, or their directory had been moved. They count as dead for this process.
+ */
 const stuckPaths = new Set<string>()
 
 /** The locks of this thread that hold a descriptor. */
 const holding = new Set<PartitionLock>()
-/** So many locks fit under any limit on open files. */
+/** The number of locks that fit under any limit on open files. */
 const FEW_LOCKS = 16
 
 /**
- * Locks take at most a quarter of the descriptors, so that a command can write more partitions than it may have files
- * open. A further lock only names its process.
+ * Whether another lock may keep its file open. Locks take at most a quarter of the descriptors, so
+ * that a command can write more partitions than it may have files open. A further lock only names
+ * its process.
  */
 function hasSpareDescriptor(): boolean {
   return holding.size < FEW_LOCKS || holding.size < (mostHolding ??= openFileLimit() / 4)
@@ -50,7 +65,10 @@ let mostHolding: number | undefined
 
 export interface LockOptions {
   readonly owner?: LockOwner | undefined
-  /** Whether the process that a lock names still runs; `unknown` if it is another machine's. */
+  /**
+   * Whether the process that a lock names still runs. It is `unknown` for a process of another
+   * machine.
+   */
   readonly isAlive?: ((owner: LockOwner) => boolean | 'unknown') | undefined
 }
 
@@ -58,11 +76,15 @@ export interface LockOptions {
 export type HeldFile = Pick<OpenFile, 'inode' | 'close'>
 
 interface AcquireOptions extends LockOptions {
-  /** Keeps others from a dead writer's file while it is replaced, or throws. */
+  /**
+   * Takes the OS lock on a dead writer's file, which keeps others from it while it is replaced. It
+   * throws if another process was faster.
+   */
   readonly holdDead?: () => HeldFile
   /**
-   * What {@link lockLeftoversIn} has found earlier, which saves listing the directory unless a dead writer's lock is there. It is only
-   * for a log directory, where the clean marker and not `tookOver` tells whether the logs were closed.
+   * The result of an earlier {@link lockLeftoversIn}, which saves listing the directory unless a
+   * dead writer's lock is there. It is only for a log directory, where the clean marker and not
+   * `tookOver` tells whether the logs were closed.
    * @internal
    */
   readonly leftovers?: readonly string[] | undefined
@@ -70,11 +92,17 @@ interface AcquireOptions extends LockOptions {
 
 interface WrittenLock {
   readonly text: Buffer
-  /** Holds the OS lock. */
+  /** The descriptor that holds the OS lock, or undefined if there is none yet. */
   readonly fd: number | undefined
-  /** The file is on a disk and names this process, which does not hold it yet. */
+  /**
+   * Whether the file is on a disk and names this process, which still has to open it and keep it
+   * open.
+   */
   readonly needsHolding?: boolean
-  /** Stays locked, too: a broker may have opened it a moment before. */
+  /**
+   * The dead writer's file that this lock has replaced. It stays locked too, because a broker may
+   * have opened it a moment before.
+   */
   readonly replaced?: HeldFile | undefined
 }
 
@@ -114,7 +142,8 @@ export class PartitionLock {
       stuckPaths.has(path) && isSameProcess(holder, owner)
         ? false
         : (options.isAlive?.(holder) ?? isOwnerAlive(holder, path))
-    // Before anything is written: a directory that is refused stays as it is.
+    // The existing lock is checked before anything is written, so that a refused directory stays as
+    // it is.
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
     const staged = stagedPath(path)
@@ -125,7 +154,7 @@ export class PartitionLock {
       ensureDead(dir, path, judged, isAlive)
       const dead = options.holdDead?.() ?? holdDead(fs, dir, path)
       try {
-        // Another writer may have replaced it before it was held.
+        // Another writer may have replaced the dead lock before this process got the OS lock on it.
         const isSameFile = dead?.inode === undefined || fs.stat(path)?.inode === dead.inode
         if (isSameFile && readLock(fs, path).equals(judged))
           written = takeOver(fs, path, owner, judged)
@@ -135,7 +164,8 @@ export class PartitionLock {
       }
     }
     if (written === undefined) throw justLocked(dir, path)
-    // A trial replaces the lock only in memory, and the stuck one stays on the disk.
+    // A trial, which rehearses the opening on an overlay, replaces the lock only in memory. The
+    // stuck lock then stays on the disk.
     if (findLayer(fs, OverlayFileSystem) === undefined) stuckPaths.delete(path)
     const lock = new PartitionLock(fs, path, written)
     try {
@@ -155,8 +185,9 @@ export class PartitionLock {
   }
 
   /**
-   * Keeps the file open, with an OS lock if possible, and then says so in it. The staged name would not
-   * do for that, because some mounted file systems show each hard link as a file of its own.
+   * Opens the lock file and keeps it open, with an OS lock if possible, and then records that in
+   * the file. The staged name cannot be used for this, because some file systems show each hard
+   * link as a file of its own.
    */
   #hold(owner: LockOwner): void {
     const locked = openWithPosixLock(this.#path)
@@ -165,28 +196,30 @@ export class PartitionLock {
     this.#fd = fd
     holding.add(this)
     this.#hasOsLock = locked !== undefined
-    // The next lock of this process may get the same inode and descriptor, and must differ from this one.
+    // The nonce makes the text unique, because the next lock of this process may get the same inode
+    // and descriptor.
     const held = { ...openFileId(fd), fd, isLocked: this.#hasOsLock, nonce: uniqueNumber() }
     const text = lockText({ ...owner, file: held })
     closeAfter(this.#fs.open(this.#path, 'read-write'), (file) => {
       file.write(text, 0)
       this.#text = text
-      // After a power loss, only a free OS lock shows the death of a writer in another container.
+      // The text is synced because, after a power loss, only a free OS lock shows the death of a
+      // writer in another container.
       if (this.#hasOsLock) file.sync()
     })
   }
 
-  /** A dead writer's lock was found. */
+  /** Whether a dead writer's lock was found, so that the log was not closed. */
   get tookOver(): boolean {
     return this.#tookOver
   }
 
-  /** Whether it holds an OS lock on its file, which also keeps a broker out. */
+  /** Whether this writer holds an OS lock on the file, which also keeps a broker out. */
   get hasOsLock(): boolean {
     return this.#hasOsLock
   }
 
-  /** The log was closed: the lock is removed. */
+  /** Removes the lock, after the log was closed. */
   release(): void {
     try {
       if (this.#isOurs()) this.#fs.remove(this.#path)
@@ -195,7 +228,10 @@ export class PartitionLock {
     }
   }
 
-  /** The log was not closed: the lock stays after as that of a dead writer. */
+  /**
+   * Gives up the lock of a log that was not closed. The file stays, empty, so that the next writer
+   * takes it for a dead writer's lock and recovers the log.
+   */
   abandon(): void {
     try {
       this.#empty()
@@ -218,20 +254,23 @@ export class PartitionLock {
 
   #empty(): void {
     if (!this.#isOurs()) {
-      // Its directory may have been moved, and come back with it.
+      // The lock's directory may have been moved, and may come back with the lock in it.
       stuckPaths.add(this.#path)
       return
     }
     closeAfter(this.#fs.open(this.#path, 'read-write'), (file) => file.truncate(0))
   }
 
-  /** The lock there now may be another's: only our own is touched. */
+  /** Whether the file is still this writer's lock. Another writer's lock must not be touched. */
   #isOurs(): boolean {
     return this.#fs.exists(this.#path) && readLock(this.#fs, this.#path).equals(this.#text)
   }
 }
 
-/** The names of the files that taking a lock has left in a directory. The next owner of the lock removes them. */
+/**
+ * Returns the names of the temporary files that taking a lock has left in a directory. The next
+ * owner of the lock removes them.
+ */
 export function lockLeftoversIn(fs: FileSystem, dir: string): readonly string[] {
   return fs.list(dir).filter((name) => ASIDE_NAME.test(name) || NEW_NAME.test(name))
 }
@@ -240,7 +279,10 @@ function stagedPath(lockPath: string): string {
   return `${lockPath}.${uniqueNumber()}.new`
 }
 
-/** The processes of several containers may have the same number. */
+/**
+ * Returns a random number for a temporary name. The pid would not do, because processes of several
+ * containers may share it.
+ */
 function uniqueNumber(): number {
   return Math.floor(Math.random() * 1e15)
 }
@@ -287,7 +329,11 @@ function justLocked(dir: string, file: string): PartitionLockedError {
   return new PartitionLockedError(`${dir} was just locked by another writer`, { file })
 }
 
-/** Takes the OS lock on a dead writer's file, so that only one process replaces it. Undefined if it cannot be opened, as another user's. */
+/**
+ * Takes the OS lock on a dead writer's file, so that only one process replaces it. Returns
+ * undefined if the file cannot be opened, as when it is another user's. Throws PartitionLockedError
+ * if another writer was faster.
+ */
 function holdDead(fs: FileSystem, dir: string, path: string): OpenFile | undefined {
   try {
     const file = fs.open(path, 'read-write')
@@ -300,7 +346,11 @@ function holdDead(fs: FileSystem, dir: string, path: string): OpenFile | undefin
   throw justLocked(dir, path)
 }
 
-/** Puts the lock of a dead writer aside and writes our own. Undefined if another writer was faster. */
+/**
+ * Renames a dead writer's lock, and writes this process's lock. Returns undefined if another writer
+ * was faster.
+ * @param deadText the contents of the lock that was found to be dead
+ */
 function takeOver(
   fs: FileSystem,
   path: string,
@@ -310,14 +360,18 @@ function takeOver(
   const aside = `${path}.${uniqueNumber()}.tmp`
   fs.rename(path, aside)
   if (readLock(fs, aside).equals(judged)) return writeLock(fs, path, owner)
-  // Another process took the dead lock over meanwhile: this is its own, and is put back.
-  // It must stay the same file, because the copy of a lock has no writer.
+  // Another process has taken over the dead lock meanwhile, so the renamed file is that process's
+  // live lock, and is put back. It must stay the same inode, because a copy would have no OS lock
+  // and look dead.
   if (!tryLink(fs, aside, path) && !fs.exists(path)) fs.rename(aside, path)
   fs.remove(aside)
   return undefined
 }
 
-/** Writes it under a separate name, which is then linked: no process ever sees half a lock. Undefined if there is one already. */
+/**
+ * Writes the lock under the name `staged` and then links it, so that no process ever sees half a
+ * lock. Returns undefined if a lock exists already.
+ */
 function writeLock(
   fs: FileSystem,
   path: string,
@@ -330,7 +384,7 @@ function writeLock(
   const text = lockText({ ...owner, ...(fd !== undefined && { hasOsLock: true }) })
   try {
     writeNew(file, text)
-    // What was staged is removed with all such leftovers.
+    // The staged name is removed later, together with all other leftovers.
     if (tryLink(fs, staged, path)) return { text, fd, needsHolding: canHold && fd === undefined }
     if (fd !== undefined) closeSync(fd)
     fd = undefined
@@ -339,13 +393,13 @@ function writeLock(
   } catch (error) {
     if (fd !== undefined) closeSync(fd)
     fs.remove(staged)
-    // ENOENT: the owner of the lock has just removed what was staged for it
+    // ENOENT means that the owner of the lock has just removed the staged file as a leftover.
     if (osErrorCode(error) === 'EEXIST' || osErrorCode(error) === 'ENOENT') return undefined
     throw error
   }
 }
 
-/** False if the file system has no hard links. */
+/** Makes a hard link. Returns false if the file system has no hard links. */
 function tryLink(fs: FileSystem, from: string, to: string): boolean {
   try {
     fs.link(from, to)
@@ -357,15 +411,16 @@ function tryLink(fs: FileSystem, from: string, to: string): boolean {
 }
 
 /**
- * Creates the lock under its own name. It is empty for a moment, so another writer may take it for a dead one's and put it aside; then
- * the name no longer has our text, and the result is undefined.
+ * Creates the lock directly under its final name, for a file system without hard links. The file is
+ * empty for a moment, so another writer may take it for a dead writer's and replace it. The result
+ * is undefined in that case.
  */
 function writeInPlace(fs: FileSystem, path: string, text: Buffer): WrittenLock | undefined {
   writeNew(fs.open(path, 'create-new'), text)
   return lockAt(fs, path)?.equals(text) === true ? { text, fd: undefined } : undefined
 }
 
-/** Makes the text durable, and closes the file. */
+/** Writes and syncs the text, and closes the file. */
 function writeNew(file: OpenFile, text: Buffer): void {
   try {
     file.write(text, 0)
@@ -375,7 +430,9 @@ function writeNew(file: OpenFile, text: Buffer): void {
   }
 }
 
-/** Undefined if there is none, or its owner has just removed it. */
+/**
+ * Returns the bytes of a lock file, or undefined if there is none or its owner has just removed it.
+ */
 function lockAt(fs: FileSystem, path: string): Buffer | undefined {
   if (!fs.exists(path)) return undefined
   try {
@@ -390,7 +447,10 @@ function readLock(fs: FileSystem, path: string): Buffer {
   return fs.readFile(path, MAX_LOCK_BYTES)
 }
 
-/** The kafkats that a lock file names; undefined for one without an owner, such as a broker's, and if there is none. */
+/**
+ * Returns the kafkats process that a lock file names. Returns undefined if the file is missing or
+ * names no owner, as Kafka's lock does.
+ */
 export function readLockOwner(fs: FileSystem, path: string): LockOwner | undefined {
   try {
     const lock = lockAt(fs, path)

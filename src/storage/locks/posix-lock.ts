@@ -1,3 +1,8 @@
+/**
+ * Takes and tests POSIX record locks with fcntl(2), which is how a Kafka broker locks its log
+ * directory. Node has no such call, so these functions work only on Linux, where `linuxCalls`
+ * provides it.
+ */
 import { closeSync, constants as flags, openSync, readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { linuxCalls } from '../../base/platform/linux.ts'
@@ -11,10 +16,11 @@ const F_OFD_SETLK = 37
 const F_UNLCK = 2
 
 /**
- * Tries to lock the whole file that `fd` is open on (for writing). That conflicts with the lock that a broker holds on
- * the `.lock` of its log directory, a POSIX record lock, which the JDK takes with fcntl(2). It lasts until `fd` is closed. Without
- * F_OFD_SETLK it ends when this process closes any descriptor of the file.
- * @returns `held`: somebody else has it. `unavailable`: the call cannot be made here.
+ * Tries to lock the whole file that `fd` is open on for writing. The lock conflicts with the POSIX
+ * record lock that a broker's JDK holds on the `.lock` of its log directory, and lasts until `fd`
+ * is closed. On a kernel without F_OFD_SETLK it ends when this process closes any descriptor of the
+ * file.
+ * @returns `held` if somebody else has the lock, and `unavailable` if the call cannot be made here
  */
 export function tryPosixLock(fd: number): 'acquired' | 'held' | 'unavailable' {
   const calls = linuxCalls()
@@ -25,7 +31,10 @@ export function tryPosixLock(fd: number): 'acquired' | 'held' | 'unavailable' {
   return result === -EACCES || result === -EAGAIN ? 'held' : 'unavailable'
 }
 
-/** Whether anybody holds a lock on a file, also in this process or in another container; undefined if that is unknown. Changes nothing. */
+/**
+ * Whether anybody holds a lock on a file, also in this process or in another container, or
+ * undefined if that is unknown. It changes nothing.
+ */
 export function isPosixLocked(path: string): boolean | undefined {
   const calls = linuxCalls()
   if (calls === undefined) return undefined
@@ -37,32 +46,40 @@ export function isPosixLocked(path: string): boolean | undefined {
 }
 
 /**
- * Locks a file, on any file system, until the descriptor is closed or its thread ends.
- * @returns the descriptor; undefined if there is no such lock
+ * Opens and locks a file, on any file system. The lock lasts until the descriptor is closed or its
+ * thread ends.
+ * @returns the descriptor, or undefined if the lock could not be taken
  */
 export function openWithPosixLock(path: string): number | undefined {
   const calls = linuxCalls()
   if (calls === undefined) return undefined
   const fd = openLockFile(path)
   if (fd === undefined) return undefined
-  // A mandatory lock, as on SMB, would keep everybody from reading who the writer is.
+  // A mandatory lock, as on SMB, is given up again, because it would keep everybody from reading
+  // who the writer is.
   const isReadable = (): boolean => unlessRefused(() => readFileSync(path)) !== undefined
   if (calls.lock(fd, F_OFD_SETLK) >= 0 && (isOnLocalDisk(path) || isReadable())) return fd
   closeSync(fd)
   return undefined
 }
 
-/** A descriptor that no descriptor pool can close; undefined if the system refuses it. */
+/**
+ * Opens a lock file directly, so that no descriptor pool can close it. Returns undefined if the
+ * system refuses.
+ */
 export function openLockFile(path: string): number | undefined {
   return unlessRefused(() => openSync(path, flags.O_RDWR | flags.O_NOFOLLOW))
 }
 
-/** False if that is unknown. The locks on a network's disk may be unknown to other machines. */
+/**
+ * Whether a path is known to be on a local disk. A lock on a network file system may be invisible
+ * to other machines.
+ */
 export function isOnLocalDisk(path: string): boolean {
   return unlessRefused(() => isLocal(diskTypeOf(path))) === true
 }
 
-/** The result of a call; undefined if the system refuses it. */
+/** Returns the result of a call, or undefined if it throws an error of the operating system. */
 export function unlessRefused<Result>(call: () => Result): Result | undefined {
   try {
     return call()

@@ -3,9 +3,10 @@ import { osErrorCode } from '../files/io-errors.ts'
 const MAX_ATTEMPTS = 5
 
 /**
- * Runs work that looks at a directory before it has the lock, and repeats it if another writer has
- * just removed a file. The next attempt meets that writer's lock, or finds the directory free. A file
- * that stays missing, such as the target of a link, keeps its own error.
+ * Runs work that examines a directory before it has the lock, and repeats it on ENOENT, because
+ * another writer may just have removed a file. The next attempt finds that writer's lock, or finds
+ * the directory free. If the file stays missing, as the target of a broken link does, its error is
+ * thrown after a few attempts.
  */
 export function againIfRemoved<Result>(work: () => Result): Result {
   for (let attempt = 1; ; attempt++) {

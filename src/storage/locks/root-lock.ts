@@ -12,7 +12,7 @@ import { isOutOfSpace } from '../files/io-errors.ts'
 import { type LockOwner, thisProcess } from './lock-owner.ts'
 import { type HeldFile, PartitionLock } from './partition-lock.ts'
 
-/** What the lock says of each kind of holder. */
+/** The fields that the lock file has for each kind of holder. */
 const ROLES = {
   broker: {},
   mirror: { isMirror: true },
@@ -21,12 +21,18 @@ const ROLES = {
 
 type Role = keyof typeof ROLES
 
-/** The `.lock` of a log directory, taken from other writers by its content and from brokers by an OS lock. */
+/**
+ * The `.lock` of a log directory. Its contents keep other kafkats writers out, as for a
+ * `PartitionLock`, and an OS lock on it keeps Kafka out.
+ */
 export class RootLock {
   /** Removes the lock file. */
   readonly #remove: () => void
   readonly #file: HeldFile | undefined
-  /** Why the file could not name its writer: the disk is full. */
+  /**
+   * The error of a full disk that kept the file from naming its writer, so that only the OS lock is
+   * held. It is undefined otherwise.
+   */
   readonly spaceError: Error | undefined
 
   private constructor(remove: () => void, file: HeldFile | undefined, spaceError?: Error) {
@@ -62,14 +68,15 @@ export class RootLock {
     leftovers: readonly string[] | undefined,
     role: Role,
   ): RootLock {
-    // A dead one's file is put aside by its name: first the OS lock on it, so that no broker has it meanwhile.
+    // A dead writer's file is renamed during the takeover. The OS lock on it is taken first, so
+    // that no broker gets it meanwhile.
     const hold = (): HeldFile => holdRootLock(fs, root, probe)
     const owner = { ...thisProcess(), ...ROLES[role] }
     const lock = PartitionLock.acquire(fs, root, { owner, holdDead: hold, leftovers })
     try {
       return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
     } catch (error) {
-      // A broker that was faster has this file for its lock now, so it stays.
+      // If a broker was faster, it has locked this very file, which must therefore stay.
       if (!(error instanceof PartitionLockedError)) lock.release()
       throw error
     }
@@ -84,20 +91,24 @@ export class RootLock {
   }
 }
 
-/** @throws PartitionLockedError if a broker or another writer has the log directory */
+/**
+ * Checks that no broker runs in a log directory, and then locks it.
+ * @throws PartitionLockedError if a broker or another writer has the log directory
+ */
 export function lockDataRoot(
   fs: FileSystem,
   root: string,
   options: {
     readonly lockProbe?: LockProbe | undefined
     /**
-     * What `lockLeftoversIn` has found in the log directory, from a caller that locks it many times.
+     * The result of `lockLeftoversIn` for the log directory, from a caller that locks it many
+     * times.
      * @internal
      */
     readonly lockLeftovers?: readonly string[] | undefined
-    /** @internal */
+    /** @internal Whether the lock names a mirror as its holder, whatever `role` is. */
     readonly isMirror?: boolean | undefined
-    /** The caller has seen to it. */
+    /** Whether the caller has made sure that no broker runs. */
     readonly brokerIsStopped?: boolean | undefined
   },
   role: Role = 'writer',
