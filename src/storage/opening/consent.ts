@@ -1,4 +1,9 @@
-/** The one place that decides whether a writer may take valid records from a log, or forget that some are lost. */
+/**
+ * The one place that decides whether a writer may remove valid records from a log, or erase the
+ * proof that some are lost. It takes the result of a trial, which is a rehearsal of the opening in
+ * memory (storage/opening/trial.ts). It then either refuses, or issues the permit that the loader
+ * needs to truncate logs (storage/opening/permit.ts).
+ */
 import { basename, resolve } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -7,20 +12,29 @@ import { shortList } from '../../base/text/short-list.ts'
 import { Permit } from './permit.ts'
 import type { PlannedLoss, TrialResult } from './trial.ts'
 
-/** Says what to do about the directories that have something at stake. */
+/**
+ * Makes the hint of a refusal, from the first planned loss and all partition directories that have
+ * one.
+ */
 export type ConsentHint = (first: PlannedLoss, dirs: readonly string[]) => Advice
 
-/** What the user has agreed to in advance. */
+/** The losses that the user has accepted in advance. */
 export interface Consent {
-  /** Remove the valid records that follow damage, and give up lost offsets. */
+  /**
+   * Whether the valid records that follow damage may be removed, and lost offsets may be given up.
+   */
   readonly acceptLoss?: boolean | undefined
-  /** Remove those records, but still refuse a log that has lost offsets. */
+  /**
+   * Whether the valid records that follow damage may be removed. A log that has lost offsets is
+   * still refused.
+   */
   readonly acceptsCut?: boolean | undefined
 }
 
 /**
- * The permit for the cuts that a trial has shown, and for no others. Throws LossNotAcceptedError for a planned
- * loss that the user has not accepted.
+ * Returns a permit for the cuts that a trial has shown, and for no others. A cut is the truncation
+ * or removal of a segment.
+ * @throws LossNotAcceptedError for a planned loss that the user has not accepted
  */
 export function permitFor(trial: TrialResult, consent: Consent, hintOf?: ConsentHint): Permit {
   ensureLossAccepted(trial.plannedLosses, consent, hintOf)
@@ -29,17 +43,20 @@ export function permitFor(trial: TrialResult, consent: Consent, hintOf?: Consent
   return new Permit(cuts, (dir) => ends.get(resolve(dir)))
 }
 
-/** The permit for a log that needs no trial, because it is new or was just found intact. */
+/** Returns the permit for a log that needs no trial, because it is new or was just found intact. */
 export function permitWithoutCuts(): Permit {
   return new Permit([])
 }
 
-/** The permit for a log of which any loss is accepted in advance, and no backup is kept. */
+/** Returns the permit for a log of which any loss is accepted in advance, and no backup is kept. */
 export function permitForAnyLoss(): Permit {
   return new Permit('any')
 }
 
-/** The refusal of {@link permitFor}, for a command that checks all its plans before it carries out the first. */
+/**
+ * Throws the LossNotAcceptedError of {@link permitFor} without issuing a permit, for a command that
+ * checks all its plans before it carries out the first.
+ */
 export function ensureLossAccepted(
   plannedLosses: readonly PlannedLoss[],
   { acceptLoss, acceptsCut }: Consent,
@@ -67,8 +84,8 @@ export function ensureLossAccepted(
 }
 
 /**
- * Names the repairs that lose least first.
- * @param accepting how the user agrees
+ * Makes the default hint of a refusal. It names the repair that loses least first.
+ * @param accepting the flag or command with which the user accepts the loss
  */
 function consentHint(
   { dir, records, takesKeptRecords }: PlannedLoss,
@@ -83,12 +100,13 @@ function consentHint(
     : advice`${refill} repairs it from a replica or a backup; without one, ${accepting} gives them up`
 }
 
-/** {@link consentHint} for a command that has no `--accept-loss` of its own. */
+/** Works as {@link consentHint} for a command that has no `--accept-loss` of its own. */
 export function consentHintOfRecover(loss: PlannedLoss): Advice {
   const accepting = kafkats('recover', { dirs: [loss.dir], flags: ['--accept-loss'] })
   return consentHint(loss, advice`${accepting}`)
 }
 
+/** The most partitions or ranges that one part of a message names. */
 const MAX_NAMED = 5
 
 function removedText(plannedLosses: readonly PlannedLoss[]): string[] {

@@ -1,6 +1,8 @@
 /**
- * The one check of a log's last batch, for every writer that appends. Kafka trusts a log that was closed, and its recovery believes
- * the magic and the base offset of a batch, which no checksum covers. No read would reach the records behind such a batch.
+ * The one check of a log's last batch, for every writer that appends. Kafka does not check a log
+ * that was closed, and its recovery trusts the magic and the base offset of a batch, which no
+ * checksum covers. If the last batch is damaged in such a way, no read would reach the records that
+ * are appended after it.
  */
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -16,23 +18,32 @@ import { LossProof, type ProvenLoss, provingFilesIn } from '../segments/loss-pro
 import type { UnreadableEnd } from '../segments/recovery.ts'
 import { LogSegment } from '../segments/segment.ts'
 
+/** The size of the range near the end of an unindexed segment in which a batch is searched. */
 const SEARCHED_BYTES = 32 * 1024
 
 /**
  * How much of the last batch a writer checks before it loads a log.
- * - `whole`: also its checksum.
- * - `header`: only what Kafka's recovery would believe. A broker does not read the records of thousands of closed logs.
+ * - `whole`: its header and its checksum.
+ * - `header`: only the fields that Kafka's recovery would trust. A broker does not read the records
+ *   of thousands of closed logs.
  * - `none`: nothing, for work that must load a log exactly as Kafka does, such as a repair.
  */
 export type EndCheck = 'whole' | 'header' | 'none'
 
 /** The bytes after the last good batch of a log. Their segment must be recovered, even if the log was closed. */
 export interface DamagedEnd extends UnreadableEnd {
-  /** Set if the first of these batches has a right checksum. No crash explains that, so it is cut only with consent. */
+  /**
+   * The offsets of the first damaged batch, if its checksum is right. No crash explains such
+   * damage, so it is truncated only with the user's consent.
+   */
   readonly lost?: ProvenLoss
 }
 
-/** Checks the last segment that has any bytes, and changes nothing. */
+/**
+ * Checks the last segment that has any bytes, and changes nothing. Returns undefined if its end is
+ * good.
+ * @param names the listing of `dir`, if the caller has it
+ */
 export function findDamagedEnd(
   fs: FileSystem,
   dir: string,
@@ -51,7 +62,8 @@ function findInLog(
   checksCrc: boolean,
 ): DamagedEnd | undefined {
   const bases = offsetsOfFiles(names, LOG_SUFFIX).reverse()
-  // The loader is about to replace closed segments by their compacted versions.
+  // With `.swap` files, only the active segment is checked, because the loader is about to replace
+  // closed segments by their compacted versions.
   if (names.some((name) => name.endsWith(SWAP_SUFFIX))) bases.splice(1)
   const context = { ...readingContext(fs, dir), usesUntrimmedIndexes: true }
   for (const [at, base] of bases.entries()) {
@@ -80,18 +92,23 @@ interface LastSegment {
 }
 
 /**
- * A damaged batch does not count if a good one follows it, because the loader finds the right log end all the same. One that has moved
- * above the last batch does count, because every read at the log end would meet it first.
+ * Walks the end of a segment, and returns the damage after its last good batch. A damaged batch
+ * does not count if a good one follows it, because the loader finds the right log end all the same.
+ * A batch whose false offsets lie above those of the last batch does count, because every read at
+ * the log end would find it first.
  */
 function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEnd | undefined {
   const { dir, segment, nextBase, proof, checksCrc } = end
   using walk = openEndWalk(segment, { read, trustSizes: true }, true)
   if (read === 'headers') skipUnindexed(segment, walk)
-  // After a gap the offsets of a batch may be false, so only `leastNext` is certain.
+  // `next` is the offset after the previous batch, and `leastNext` is what that offset would be
+  // without any gaps. After a gap the offsets of a batch may be false, so only `leastNext` is
+  // certain.
   let next = walk.position === 0 ? segment.baseOffset : undefined
   let leastNext = segment.baseOffset
   let damage: DamagedEnd | undefined
-  // A batch after a gap is the damage if the last batch begins below its end.
+  // The damage to report for a batch after a gap, if the last batch turns out to begin below its
+  // end.
   let ifOverlapped: DamagedEnd | undefined
 
   const offsetProblem = (batch: Batch): string | undefined => {
@@ -151,7 +168,10 @@ function findInSegment(end: LastSegment, read: 'headers' | 'checked'): DamagedEn
   return damage
 }
 
-/** A crash can leave a large segment without index entries. A search near its end then spares a walk over all of it. */
+/**
+ * Moves the walk to a batch near the end of a segment that has no index entries, as after a crash.
+ * That spares a walk over the whole of a large segment.
+ */
 function skipUnindexed({ file, baseOffset, offsetIndex }: LogSegment, walk: LogWalk): void {
   const { position, end } = walk
   const [from, to] = [end - 2 * SEARCHED_BYTES, end - SEARCHED_BYTES]
@@ -159,12 +179,16 @@ function skipUnindexed({ file, baseOffset, offsetIndex }: LogSegment, walk: LogW
   const bounds = { first: baseOffset, last: baseOffset + BigInt(MAX_OFFSET_DELTA) }
   const { found } = findNextBatch(file, { from, to, end, bounds, budget: searchBudget(end - from) })
   walk.seek(found ?? position)
-  // The last batch is no place to begin, because its offsets are compared with those before it.
+  // The walk must not begin at the last batch, because that batch's offsets are compared with those
+  // before it.
   const isFollowed = found !== undefined && walk.advance() && walk.position < end
   walk.seek(isFollowed ? found : position)
 }
 
-/** The first and the last offset of a batch. The first one of a compressed old message would cost a decompression. */
+/**
+ * Returns the first and the last offset of a batch. For magic 0 and 1 both are the last offset,
+ * because finding the first would cost a decompression.
+ */
 function offsetsOf(batch: Batch): readonly [bigint, bigint] {
   const { magic, lastOffset } = batch
   return [magic < MAGIC_VALUE_V2 ? lastOffset : batch.baseOffset, lastOffset]

@@ -1,3 +1,7 @@
+/**
+ * Finds the files that stop Kafka's loader because they have one of its suffixes but no offset in
+ * their name. kafkats refuses to load such a directory too, with a hint.
+ */
 import { join } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -26,10 +30,12 @@ const NAMED_BY_OFFSET = [
 ]
 
 /**
- * The first file of a directory with one of Kafka's suffixes that is not named by an offset, such as `copy.index` or
- * `partition.metadata.swap`, as the error that stops Kafka's loader there; undefined if the directory has none. A broker exits at it.
+ * Returns the error for the first file of a directory that has one of Kafka's suffixes but is not
+ * named by an offset, such as `copy.index` or `partition.metadata.swap`. Returns undefined if there
+ * is none. A Kafka broker exits at such a file.
  *
- * Kafka: LogLoader.removeTempFilesAndCollectSwapFiles, LogLoader.loadSegmentFiles, ProducerStateManager.listSnapshotFiles
+ * Kafka: LogLoader.removeTempFilesAndCollectSwapFiles, LogLoader.loadSegmentFiles,
+ * ProducerStateManager.listSnapshotFiles
  */
 export function foreignName(fs: FileSystem, dir: string): NotAPartitionError | undefined {
   for (const name of fs.list(dir)) {
@@ -45,12 +51,18 @@ export function foreignName(fs: FileSystem, dir: string): NotAPartitionError | u
   return undefined
 }
 
-/** Whether macOS has put the file beside another of that name, as it does on disks that cannot hold all it knows of a file. */
+/**
+ * Whether a name is that of an AppleDouble file, in which macOS stores a file's metadata on disks
+ * that cannot hold it.
+ */
 export function isOfMacOs(name: string): boolean {
   return name.startsWith('._')
 }
 
-/** How to remove them all. @param dir a partition directory, or a log directory */
+/**
+ * Returns the hint that says how to remove all AppleDouble files.
+ * @param dir a partition directory, or a log directory
+ */
 export function removeMacOsFilesHint(dir: string): string {
   if (hasWindowsShell()) return `remove what macOS has added: all files named ._* below ${dir}`
   return `remove what macOS has added:\nfind ${shellQuoted(dir)} -name '._*' -type f -delete`
@@ -61,7 +73,10 @@ export function hasLoadedSuffix(name: string): boolean {
   return NAMED_BY_OFFSET.some((suffix) => name.endsWith(suffix))
 }
 
-/** Why Kafka's loader stops at a file of this name, with its own words; undefined if it does not. */
+/**
+ * Returns why Kafka's loader stops at a file of this name, with Kafka's own exception, or undefined
+ * if it does not.
+ */
 export function foreignNameReason(name: string): string | undefined {
   if (!hasLoadedSuffix(name) || offsetOfFileName(name) !== undefined) return undefined
   const base = name.slice(0, name.indexOf('.'))
@@ -69,8 +84,9 @@ export function foreignNameReason(name: string): string | undefined {
 }
 
 /**
- * Whether a file of a log is a regular one.
- * @throws NotAPartitionError for a link in the place of a segment. Kafka follows it; to leave it out would drop its records
+ * Whether a file of a log is a regular file.
+ * @throws NotAPartitionError for a symbolic link in the place of a segment. Kafka follows such a
+ * link, so skipping it would drop its records.
  */
 export function isRegular(fs: FileSystem, file: string): boolean {
   const stat = fs.stat(file)

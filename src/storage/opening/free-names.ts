@@ -1,3 +1,8 @@
+/**
+ * Decides where a log may have a free name, which is any name that is not `topic-partition`. Kafka
+ * knows no such logs, but a program that uses kafkats as a library may call its log `events`. The
+ * rules keep a mistyped path from becoming a new log.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
@@ -12,16 +17,19 @@ import {
 import { belongsToRoot, isDataRoot } from '../locks/data-root.ts'
 import { holdsSegments, isLogFolder } from './log-folders.ts'
 
-/** Why a directory cannot be a log. The reason follows its path in a message. */
+/**
+ * The reason why a directory cannot be a log. In a message, `reason` follows the directory's path.
+ */
 export interface NameRefusal {
   readonly reason: string
   readonly hint: string
 }
 
 /**
- * Decides whether a directory that is not named like a partition can be a log. It can if it holds segments, is new, or holds only
- * what a killed writer leaves. A new log is neither in a broker's log directory nor inside another log, and is not named like a
- * file of one.
+ * Returns why a directory that is not named like a partition cannot be a log, or undefined if it
+ * can. It can if it holds segments, does not exist yet, or holds only what a killed writer leaves.
+ * A new log must be neither in a broker's log directory nor inside another log, and must not be
+ * named like one of Kafka's files.
  */
 export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | undefined {
   const dir = resolve(path)
@@ -61,7 +69,10 @@ export function freeNameRefusal(fs: FileSystem, path: string): NameRefusal | und
   }
 }
 
-/** The names of the logs in a directory that are not named like partitions. An unreadable entry such as `lost+found` is no log. */
+/**
+ * Returns the names of the logs in a directory that are not named like partitions. An unreadable
+ * entry such as `lost+found` is no log.
+ */
 export function freeLogsIn(
   fs: FileSystem,
   dir: string,
@@ -74,7 +85,11 @@ export function freeLogsIn(
   )
 }
 
-/** Whether a log directory is also that of a program, as after `serve` was started on it. Kafka does not start with it anyway. */
+/**
+ * Whether a log directory also holds a program's logs with free names, as after `serve` was started
+ * on the program's directory. Kafka does not start with such a directory anyway, so further free
+ * names do no harm.
+ */
 export function holdsProgramLogs(fs: FileSystem, root: string): boolean {
   return freeLogsIn(fs, root).some((name) => !belongsToRoot(fs, root, name))
 }

@@ -3,7 +3,12 @@ import { CorruptIndexError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
 
-/** An index that does not belong to the last segment makes a log that was closed end where that segment begins. */
+/**
+ * Returns an error if a loaded log ends at the base offset of its active segment although that
+ * segment has bytes, and undefined otherwise. That happens to a cleanly closed log whose last
+ * offset index does not belong to its segment. The next append would then overwrite the hidden
+ * records.
+ */
 export function hiddenRecords({
   segments,
   logEndOffset,

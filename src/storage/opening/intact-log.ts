@@ -1,4 +1,7 @@
-/** Two shortcuts that prove, without a trial, that loading a log takes nothing from it. */
+/**
+ * Two shortcuts that prove that loading a log removes nothing from it. They save the trial, which
+ * would load the log in memory first (storage/opening/trial.ts).
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -23,22 +26,33 @@ import type { VerifiedLogs } from '../segments/verified-logs.ts'
 import type { LogOptions } from './options.ts'
 import { completeEnd, hasUntrimmedIndex } from './shutdown-state.ts'
 
-/** Recovery follows in one step, which takes some 20 ms with so many. */
+/**
+ * The most batches that {@link isIntact} accepts. The log's recovery then runs in one step, which
+ * takes some 20 ms with this many.
+ */
 const MAX_BATCHES = 3000
 const MAX_SEGMENTS = 10
 
+/** The facts about a log that was not closed, for {@link isIntact}. */
 export interface UnflushedLog {
-  /** Names of the files in the directory. */
+  /** The names of the files in the partition directory. */
   readonly names: readonly string[]
-  /** Segments that end below it are trusted, as recovery trusts them. */
+  /**
+   * The stored recovery point. Segments that end below it are not checked, just as recovery does
+   * not check them.
+   */
   readonly recoveryPoint: bigint
-  /** Learns which checksums are right. */
+  /**
+   * The cache that receives the checked ranges, so that recovery need not compute their checksums
+   * again.
+   */
   readonly verifiedLogs: VerifiedLogs
 }
 
 /**
- * Whether recovery is short, and surely takes nothing from a log that was not closed: from the recovery point on, all bytes of its segments are valid
- * batches of format v2 without a gap. A log with transactions is left to recovery, which has to follow them.
+ * Whether the recovery of a log that was not closed is short, and certain to remove nothing. That
+ * holds if, from the recovery point's segment on, all bytes are valid batches of format v2 without
+ * a gap. It is false for a log with transactions there, which only recovery can follow.
  */
 export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolean {
   const { names, recoveryPoint, verifiedLogs } = log
@@ -64,8 +78,8 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
 }
 
 /**
- * Whether a log was closed, and has all its files and none that would make opening recover a part
- * of it. A trial would double the time to open such a log.
+ * Whether a log was closed, has all its files, and has no file that would make the loader recover a
+ * part of it. A trial would double the time to open such a log.
  */
 export function isClosedIntact(
   fs: FileSystem,
@@ -86,7 +100,8 @@ export function isClosedIntact(
   if (hasUntrimmedIndex(fs, dir, names)) return false
   const end = completeEnd(fs, dir, last)
   if (end?.fitsIndex !== true || end.offset < (options.logStartOffset ?? 0n)) return false
-  // `openAsLeft` recovers a log that contradicts the clean marker of its log directory.
+  // `openRecoveringIfUnclean` recovers a log that contradicts the clean marker of its log
+  // directory.
   const { cleanShutdown, recoveryPoint = end.offset } = options
   const isUntrimmed = (): boolean =>
     endsInZeroSlot(fs, pathIn(dir, timeIndexFileName(last)), TIME_INDEX_ENTRY_BYTES)

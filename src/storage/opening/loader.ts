@@ -40,21 +40,27 @@ export interface LoadParams {
   readonly segments: LogSegments
   readonly leaderEpochs: LeaderEpochs
   readonly producerState: ProducerState
-  /** For the producer states that recovery replays on the side. */
+  /** Makes the temporary producer states into which recovery replays segments. */
   readonly newProducerState: (before: ProducerState | undefined) => ProducerState
   readonly hadCleanShutdown: boolean
-  /** 0 if none is known. */
+  /** The stored log start offset, or 0 if none is known. */
   readonly logStartOffsetCheckpoint: bigint
-  /** The log may start below its first segment; see `LogOptions`. */
+  /** Whether the log may start below its first segment. See `LogOptions.isTiered`. */
   readonly isTiered?: boolean | undefined
-  /** See `LogOptions`. */
+  /**
+   * The offsets of the indexes and snapshots that stay without their segment, as the proof of its
+   * loss. See `LogOptions.keptProof`.
+   */
   readonly keptProof?: readonly bigint[] | undefined
-  /** 0 if none is known. */
+  /** The stored recovery point, or 0 if none is known. */
   readonly recoveryPointCheckpoint: bigint
-  /** See `LogOptions`. */
+  /** The durable start of the recovery point's segment, which recovery skips. */
   readonly syncedPart?: SyncedPart | undefined
-  /** Recovery also cuts this end, which Kafka's would keep. */
+  /** A damaged end that recovery must truncate too, although Kafka's recovery would keep it. */
   readonly unreadableEnd?: UnreadableEnd | undefined
+  /**
+   * The truncations and removals of segments that the loader may make (storage/opening/permit.ts).
+   */
   readonly permit: Permit
 }
 
@@ -66,27 +72,37 @@ export interface LoadedOffsets {
 }
 
 /**
- * Opens the segments of a partition directory, finishes or undoes what was interrupted, and after an unclean stop checks
- * and repairs everything from the recovery point on.
+ * Opens the segments of a partition directory, and finishes or undoes an interrupted compaction or
+ * deletion. After an unclean stop it checks and repairs everything from the recovery point on. It
+ * reports each change as a finding, and takes no bytes from the log that its permit does not allow.
  *
  * Kafka: storage/internals/log/LogLoader.java
  */
 export class LogLoader {
   readonly #params: LoadParams
   readonly #findings: LoadFinding[] = []
-  /** The segment that is being recovered while it is not yet among the loaded ones. */
+  /** The segment that is being checked or recovered, and is not among the loaded segments yet. */
   #loading: LogSegment | undefined
   readonly #recovered = new Set<LogSegment>()
-  /** Of the segment that was recovered last, until something else removes a snapshot. */
+  /**
+   * The producer state of the segment that was recovered last, which the next recovery continues
+   * from. It is reset when anything else removes a snapshot.
+   */
   #replayed: ProducerState | undefined
-  /** Of rebuilt offset indexes, which wait until the file has the leader epochs of their segments. */
+  /**
+   * The postponed renames that put rebuilt offset indexes in place. They wait until
+   * `leader-epoch-checkpoint` has the epochs of their segments.
+   */
   readonly #renames: (() => void)[] = []
 
   constructor(params: LoadParams) {
     this.#params = params
   }
 
-  /** Throws if Kafka's loader would fail too: an open-transaction violation, a file too large, a full disk. */
+  /**
+   * Loads the log. It throws where Kafka's loader would fail too, as for a violated open
+   * transaction, a file that is too large, or a full disk.
+   */
   *load(): Steps<LoadedOffsets> {
     const { context, segments, leaderEpochs, producerState, hadCleanShutdown } = this.#params
     const foreign = foreignName(context.fs, context.dir)
@@ -127,7 +143,11 @@ export class LogLoader {
     this.#findings.push({ file: path, message, ...(bytes !== undefined && { bytes }) })
   }
 
-  /** @param position where the log is cut; undefined if all of it goes */
+  /**
+   * Records that bytes are about to be taken from the log. Throws LossNotAcceptedError unless the
+   * permit allows it.
+   * @param position the byte at which the segment is truncated, or undefined if all of it goes
+   */
   #reportLoss(path: string, message: string, bytes: number, position?: number): void {
     const cut = position === undefined ? {} : { position }
     const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
@@ -149,7 +169,10 @@ export class LogLoader {
     this.#report(path, why, size)
   }
 
-  /** Names of the regular files of a log that are in the directory now, sorted; those that end in one of `suffixes`. */
+  /**
+   * Returns the sorted names of the log's regular files that are in the directory now, and end in
+   * one of `suffixes`.
+   */
   #files(suffixes: readonly string[] = ['']): readonly string[] {
     const { fs, dir } = this.#params.context
     const entries = entriesOf(fs, dir)
@@ -159,7 +182,10 @@ export class LogLoader {
       .filter((name) => entries.get(name) === 'file' || isRegular(fs, pathIn(dir, name)))
   }
 
-  /** Removes what is doomed or unfinished; returns the names of the `.swap` files that count. */
+  /**
+   * Removes the `.deleted` files and the output of unfinished compactions. Returns the names of the
+   * `.swap` files whose compaction has finished.
+   */
   #removeTemporaryFiles(): readonly string[] {
     const names = this.#files([DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX])
     this.#removeIndexesOfDeleted(names)
@@ -179,7 +205,10 @@ export class LogLoader {
     return finished
   }
 
-  /** They go before their deleted log: a crash would leave them as the proof of a lost segment. */
+  /**
+   * Removes the offset indexes of segments that were renamed to `.deleted`. They must go first:
+   * after a crash, an index without any log file would look like the proof of a lost segment.
+   */
   #removeIndexesOfDeleted(names: readonly string[]): void {
     const { fs, dir } = this.#params.context
     const has = (name: string): boolean => fs.exists(pathIn(dir, name))
@@ -236,9 +265,10 @@ export class LogLoader {
   }
 
   /**
-   * Kafka writes all leader epochs again for each one that recovery finds. Here they are written
-   * once. After a crash before that, the same segments are recovered again: the recovery point has
-   * not risen, and the offset indexes are still missing.
+   * Runs `work`, and then writes the leader epochs and makes the postponed renames. Kafka rewrites
+   * the file for each epoch that recovery finds, and here it is written once. After a crash before
+   * that, the same segments are recovered again: the recovery point has not risen, and the offset
+   * indexes are still missing.
    */
   *#thenWriteEpochs<T>(work: Steps<T>): Steps<T> {
     const finish = (): void => {
@@ -294,8 +324,9 @@ export class LogLoader {
   }
 
   /**
-   * @param beforeCut what must be done first if the segment has to be cut
-   * @returns bytes cut off
+   * Checks the batches of a segment, rebuilds its indexes, and truncates it at the first damage.
+   * @param beforeCut is called first if the segment has to be truncated
+   * @returns the number of bytes that were truncated
    */
   *#recoverSegment(
     segment: LogSegment,
@@ -339,8 +370,8 @@ export class LogLoader {
   }
 
   /**
-   * Whether a segment was recovered a moment ago, being loaded, and doing that again would find and leave everything as it
-   * is. Then `producerState` gets only the end of its offsets.
+   * Whether a segment was already recovered while it was loaded, and a second recovery would change
+   * nothing. If so, it only advances `producerState` to the segment's end offset.
    */
   #isWalked(segment: LogSegment, producerState: ProducerState): boolean {
     if (!this.#recovered.has(segment)) return false
@@ -378,7 +409,8 @@ export class LogLoader {
     const unflushed = [...segments.range(recoveryPointCheckpoint)]
     let deleted: readonly LogSegment[] = []
     for (const [index, segment] of unflushed.entries()) {
-      // First what follows, then the cut: once it is cut, the next recovery would see nothing wrong here.
+      // The following segments are deleted before this one is truncated. After a crash in the other
+      // order, the next recovery would find nothing wrong here, and keep them.
       const deleteFollowing = (): void => {
         deleted = unflushed.slice(index + 1)
         this.#deleteSegments(
@@ -400,7 +432,8 @@ export class LogLoader {
         deleteFollowing()
         truncated = segment.truncateTo(segment.baseOffset)
       }
-      // After the segment's own snapshot was taken, which may have the same offset: Kafka removes it, too.
+      // The snapshots of the deleted segments are removed only after this segment's own snapshot
+      // was taken. That one may have the same offset, and Kafka then removes it too.
       for (const { baseOffset } of deleted) producerState.removeSnapshotOf(baseOffset)
       if (deleted.length > 0) this.#replayed = undefined
       if (truncated > 0) return
@@ -408,7 +441,10 @@ export class LogLoader {
     }
   }
 
-  /** A swap or a rebuild during this loading may have replaced the files that the caller has seen. */
+  /**
+   * Returns the synced part if it belongs to this segment and is still valid. A swap or a rebuild
+   * during this load may have replaced the files that the caller has checked.
+   */
   #syncedPartOf({ baseOffset }: LogSegment): SyncedPart | undefined {
     const { syncedPart } = this.#params
     if (syncedPart?.segment !== baseOffset) return undefined
@@ -422,12 +458,15 @@ export class LogLoader {
     if (doomed.length === 0) return
     const { segments, context } = this.#params
     for (const segment of doomed) this.#reportLoss(segment.logPath, why, segment.size)
-    // From the end on, so that whenever this is cut short the rest has no hole.
+    // The last segment is deleted first, so that an interruption leaves no hole in the log.
     deleteSegments(segments, [...doomed].reverse())
     context.fs.syncDirectory(context.dir)
   }
 
-  /** The log end offset; undefined if all segments went because they end below the log start. */
+  /**
+   * Deletes all segments if the log ends below its stored start. Returns the log end offset, or
+   * undefined if no segment is left.
+   */
   #deleteAllIfLogStartIsAbove(): bigint | undefined {
     const { segments, leaderEpochs, producerState, logStartOffsetCheckpoint } = this.#params
     const logEndOffset = segments.last?.readNextOffset()

@@ -1,10 +1,10 @@
 /**
- * The one place that answers whether a directory is a log. The tests combine four facts, and differ
- * in which of them they need, because a wrong answer costs each caller something else.
+ * The one place that answers whether a directory is a log. The predicates combine four facts. They
+ * differ in which facts they need, because a wrong answer has a different cost for each caller.
  *
  *   name      it is named `topic-partition`, as a volume such as `broker-1` is too
- *   root      it belongs to the log directory around it
- *   epochs    it has the leader epochs that a writer keeps
+ *   log dir   it belongs to the log directory around it (storage/locks/data-root.ts)
+ *   epochs    it has a `leader-epoch-checkpoint`, which every writer keeps
  *   segment   it has a segment
  */
 import { basename, join, resolve } from 'node:path'
@@ -28,7 +28,10 @@ function hasPartitionName(dir: string): boolean {
   return parsePartitionFolder(basename(resolve(dir))) !== undefined
 }
 
-/** Whether a writer has kept the segments of a directory, so that nobody has collected them there. */
+/**
+ * Whether a directory has a `leader-epoch-checkpoint`. That shows that a writer has made its
+ * segments, and that nobody has merely copied them there.
+ */
 export function hasLeaderEpochs(fs: FileSystem, dir: string): boolean {
   return fs.exists(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
 }
@@ -48,7 +51,7 @@ function beginsWithBatch(fs: FileSystem, path: string): boolean {
   )
 }
 
-/** Whether a path is a directory with an {@link isSegmentFile}. */
+/** Whether a path is a directory with at least one {@link isSegmentFile}. */
 export function holdsSegments(fs: FileSystem, dir: string): boolean {
   return isFolder(fs, dir) && fs.list(dir).some((name) => isSegmentFile(fs, dir, name))
 }
@@ -58,24 +61,34 @@ export function holdsLog(fs: FileSystem, dir: string): boolean {
   return fs.list(dir).some((name) => parseFileName(name)?.kind === 'log')
 }
 
-/** Name or epochs: whatever segments the directory has are those of one log. */
+/**
+ * Whether a directory has a partition's name or leader epochs, so that any segments in it belong to
+ * one log.
+ */
 export function isConfirmedLog(fs: FileSystem, dir: string): boolean {
   return hasPartitionName(dir) || hasLeaderEpochs(fs, dir)
 }
 
-/** Name or epochs, and a segment: the directory is a log, and not only a place to which segments were copied. */
+/**
+ * Whether a directory has a segment, and a partition's name or leader epochs. It is then a log, and
+ * not only a place to which segments were copied.
+ */
 export function isLogFolder(fs: FileSystem, dir: string): boolean {
   return isFolder(fs, dir) && isConfirmedLog(fs, dir) && holdsSegments(fs, dir)
 }
 
-/** Name and root, or epochs: the directory is a partition even if it has lost its segments. */
+/**
+ * Whether a directory has leader epochs, or has a partition's name and is in a log directory. It is
+ * then a partition even if it has lost its segments.
+ */
 export function isKeptAsPartition(fs: FileSystem, dir: string): boolean {
   return hasLeaderEpochs(fs, dir) || (hasPartitionName(dir) && dataRootOf(fs, dir) !== undefined)
 }
 
 /**
- * Root or epochs: the segments are one log whatever their batches claim.
- * @param root the log directory that the directory belongs to
+ * Whether a directory belongs to a log directory or has leader epochs. Its segments are then one
+ * log, whatever their batches claim.
+ * @param place.logDir the log directory that the directory belongs to, if any
  */
 export function isOfWriter(place: {
   readonly fs: FileSystem
@@ -85,13 +98,19 @@ export function isOfWriter(place: {
   return place.root !== undefined || hasLeaderEpochs(place.fs, place.dir)
 }
 
-/** Root, or any file that a writer keeps. A directory such as `case-12` with a copied segment has neither. */
+/**
+ * Whether a directory belongs to a log directory, or has any of the small files that a writer
+ * keeps. A directory such as `case-12` with a copied segment has neither.
+ */
 export function hasWriterFiles(fs: FileSystem, dir: string): boolean {
   const kept = [LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME, OWN_CHECKPOINT_NAME]
   return dataRootOf(fs, dir) !== undefined || namesIn(fs, dir).some((name) => kept.includes(name))
 }
 
-/** Name, and a root or a segment, which may be renamed or packed. */
+/**
+ * Whether a directory has a partition's name, and either is in a log directory or has a segment.
+ * The segment may have a further suffix, because it was renamed or compressed.
+ */
 export function isNamedPartition(fs: FileSystem, dir: string): boolean {
   return (
     hasPartitionName(dir) &&
@@ -101,7 +120,7 @@ export function isNamedPartition(fs: FileSystem, dir: string): boolean {
 }
 
 /**
- * Two of the four facts, of which one is the name or the epochs.
+ * Whether a directory has two of the four facts, of which one is the name or the epochs.
  * @param hasSegment the caller's own test, which may look into the files
  */
 export function isPartitionByTwoFacts(

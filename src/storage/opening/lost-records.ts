@@ -1,3 +1,8 @@
+/**
+ * Counts the valid records that the recovery of a log would remove. A trial, which runs the loader
+ * in memory (storage/opening/trial.ts), uses the count to decide whether the user's consent is
+ * needed.
+ */
 import { basename } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -9,21 +14,31 @@ import type { LoadFinding } from './permit.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
 
-/** What a log loses when it is recovered. */
+/** The records and bytes that recovery removes from a log. */
 export interface LostRecords {
-  /** Records of the intact batches among the bytes that go; a compressed message of an old format counts as one. */
+  /**
+   * The number of records in the intact batches among the removed bytes. A compressed message of
+   * magic 0 or 1 counts as one.
+   */
   readonly records: number
-  /** Set if they go because the log ends below this start. Otherwise those below the start do not count. */
+  /**
+   * The stored log start, if the records are removed because the log ends below it. Otherwise it is
+   * undefined, and records below the log start are not counted.
+   */
   readonly startBeyondEnd: bigint | undefined
-  /** The offset after the last of them; undefined if there is none. */
+  /** The offset after the last removed intact batch, or undefined if there is none. */
   readonly endOffset: bigint | undefined
-  /** Bytes that go, damaged ones and zeros too. */
+  /** The number of removed bytes, including damaged bytes and zeros. */
   readonly bytes: number
-  /** These bytes are zeros. */
+  /** Whether all removed bytes are zeros. */
   readonly onlyZeros: boolean
 }
 
-/** Counts the intact records in what a loader that ran in memory has cut and removed. `fs` still has them. */
+/**
+ * Counts the intact records in the bytes that an in-memory load has truncated or removed.
+ * @param fs the file system that still has those bytes
+ * @param findings the changes that the loader has reported
+ */
 export function lostRecords(
   fs: FileSystem,
   findings: readonly LoadFinding[],
@@ -33,7 +48,8 @@ export function lostRecords(
     .filter(({ isLoss, file }) => isLoss !== true && file.endsWith(LOG_SUFFIX))
     .map(({ file }) => file)
   const losses = findings.filter(({ isLoss }) => isLoss === true)
-  // A log that then ends below its start is first cut, and then removed whole.
+  // A file may have two findings, and the later one wins: a log that ends below its start after a
+  // truncation is then removed whole.
   const positions = new Map(losses.map(({ file, position = 0 }) => [file, position]))
   const found = Array.from(positions, ([file, position]): IntactRecords => {
     const swap = `${file}${SWAP_SUFFIX}`
@@ -45,7 +61,8 @@ export function lostRecords(
     (max, { end }) => (end === undefined ? max : highest(end, max)),
     undefined,
   )
-  // A log that had reached its start has lost the records below that on purpose.
+  // The records below the log start count only if the log has never reached that start. Otherwise
+  // they were deleted on purpose.
   const isEmptied = endOffset !== undefined && endOffset < logStartOffset
   return {
     records: found.reduce((sum, each) => sum + each.records - (isEmptied ? 0 : each.deleted), 0),
@@ -57,8 +74,9 @@ export function lostRecords(
 }
 
 /**
- * What goes if a compacted log is cut that has just taken its place: its sources go, too, and may have what it has lost. On the
- * disk all still have their names.
+ * Counts the loss if the loader truncates a compacted segment that it has just swapped in. The
+ * segment's sources are removed too, and may have intact copies of the records that it has lost, so
+ * the larger count is returned. On the disk, all these files still have their old names.
  */
 function lostByCompaction(
   fs: FileSystem,
@@ -84,15 +102,18 @@ function lostByCompaction(
 
 interface IntactRecords {
   readonly records: number
-  /** How many of them are in batches below the log start. */
+  /** How many of the records are in batches below the log start. */
   readonly deleted: number
-  /** The offset after the last of them. */
+  /** The offset after the last intact batch, or undefined if there is none. */
   readonly end: bigint | undefined
-  /** The bytes are zeros. */
+  /** Whether all examined bytes are zeros. */
   readonly onlyZeros: boolean
 }
 
-/** @param range positions in the file; `from` is the least offset that counts */
+/**
+ * Searches a part of a segment for intact batches, also beyond damage, and counts their records.
+ * @param range `start` and `to` are byte positions, and `from` is the lowest offset that counts
+ */
 function intactRecords(
   fs: FileSystem,
   path: string,

@@ -1,3 +1,9 @@
+/**
+ * Opens a partition directory, and returns the parts from which a `Log` is built. For writing, it
+ * locks the directory and runs the loader (storage/opening/loader.ts), which needs a permit for any
+ * truncation (storage/opening/permit.ts). For reading, it only opens the segments, and changes
+ * nothing.
+ */
 import assert from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -45,29 +51,36 @@ import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
 
-/** The parts of a log whose directory is open. */
+/** The parts of a log whose directory was opened. */
 export interface OpenedLog {
   readonly context: SegmentContext
   readonly segments: LogSegments
   readonly leaderEpochs: LeaderEpochs
   readonly producerState: ProducerState
-  /** False: the log must be replayed before the producer state means anything. */
+  /** Whether the producer state is valid. If not, the log must be replayed first. */
   readonly producerStateIsLoaded: boolean
-  /** Undefined if the log is read only. */
+  /**
+   * The lock of the partition. It is undefined if the log is read-only, or the log directory's lock
+   * is enough.
+   */
   readonly lock: PartitionLock | undefined
+  /** The evidence in the side files for segments and offsets that the log has lost. */
   readonly proof: LossProof
   readonly logStartOffset: bigint
   readonly recoveryPoint: bigint
   readonly logEndOffset: bigint
-  /** Of a log that may not be repaired: after its last valid batch. */
+  /**
+   * The byte position after the last valid batch. It is set only for a read-only log, which cannot
+   * be truncated there.
+   */
   readonly logEndPosition?: number | undefined
   readonly findings: readonly LoadFinding[]
   readonly topicId: string | undefined
-  /** The last writer closed the log, and opening it changed nothing. */
+  /** Whether the last writer has closed the log, and opening it has changed nothing. */
   readonly isAsClosed: boolean
 }
 
-/** Opens a partition directory for {@link Log}; see `Log.open`. If that fails, no file stays open. */
+/** Opens a partition directory for `Log.open`. If that fails, no file stays open. */
 export function* openLog(dir: string, options: LoadOptions): Steps<OpenedLog> {
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
   let opened: OpenedLog | undefined
@@ -99,7 +112,8 @@ function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedL
     rules: engineRulesOf(options.kafkaVersion ?? DEFAULT_KAFKA_VERSION),
     hasTooManySegments: options.hasTooManySegments,
     beforeTruncation: options.beforeTruncation,
-    // A loader may walk a log twice, while it holds the lock.
+    // A writer caches the checked ranges, because the loader may walk a segment twice, and the lock
+    // keeps them valid.
     verifiedLogs: options.verifiedLogs ?? (readOnly ? undefined : new VerifiedLogs()),
   }
   // A copy such as orders-0.orig is a partition by its content.
@@ -113,7 +127,8 @@ function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedL
     throw new NotAPartitionError(`${dir} does not exist`, { file: dir })
   }
   if (stat === undefined) {
-    // As in Kafka, a broker does not wait for the name. Its next checkpoint syncs the log directory.
+    // As in Kafka, a broker does not sync the new directory's name. Its next checkpoint syncs the
+    // log directory.
     if (options.rootIsLocked === true) fs.makeDirectory(dir)
     else makeDurableDirectory(fs, dir)
   }
@@ -123,7 +138,8 @@ function* open(fs: FileSystem, dir: string, options: LoadOptions): Steps<OpenedL
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
-  // A program that writes only `{ segmentBytes }` has misspelled Kafka's name.
+  // Several fields are tested, because a program that gives only `{ segmentBytes }` has misspelled
+  // Kafka's name, and must get the parser's error.
   return (
     typeof config?.['segmentBytes'] === 'number' &&
     typeof config['segmentMs'] === 'bigint' &&
@@ -157,7 +173,8 @@ function* openForWriting(
   options: LogOptions & { readonly permit: Permit },
 ): Steps<OpenedLog> {
   const { fs, dir } = context
-  // One that is there is that of a writer who did not know of the log directory, or a dead one's.
+  // An existing lock file is acquired even under the log directory's lock. It belongs to a writer
+  // that did not know of the log directory, or to a dead one.
   const needsLock = options.rootIsLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
@@ -190,7 +207,8 @@ function* openForWriting(
       options.knownTopicId ??
       initializeTopicId(fs, pathIn(dir, PARTITION_METADATA_NAME), options.topicId)
     const state = { leaderEpochs, producerState, producerStateIsLoaded: true }
-    // An empty log may have just got its files. A broker syncs their names with `partition.metadata`.
+    // An empty log may have just got its files, whose names are not synced yet. A broker syncs them
+    // together with `partition.metadata`.
     const mayBeNew = loaded.logEndOffset === 0n && options.rootIsLocked !== true
     const isAsClosed = hadCleanShutdown && loaded.findings.length === 0 && !mayBeNew
     const proof = new LossProof(fs, dir, { lostSegments: options.lostSegments ?? [] })
@@ -201,7 +219,10 @@ function* openForWriting(
   }
 }
 
-/** What the loader recovers: what Kafka would, and in any case the segment with a damaged end. */
+/**
+ * Decides what the loader recovers: all that Kafka would, and in any case the segment with a
+ * damaged end.
+ */
 function recoveryOf(
   wasClosed: boolean,
   { recoveryPoint = 0n, syncedPart }: LogOptions,
@@ -222,29 +243,36 @@ function recoveryOf(
   }
 }
 
-/** Whether a `LogManager` promises durable records. A broker without `flush.messages` does not, and starts as fast as Kafka. */
+/**
+ * Whether the log belongs to a `LogManager` that promises durable records. A broker without
+ * `flush.messages` does not, and so starts as fast as Kafka.
+ */
 function acknowledgesSyncs({ config }: SegmentContext, options: LogOptions): boolean {
   const isBroker = options.backgroundSync !== undefined
   return options.rootIsLocked === true && (!isBroker || config.flushMessages < MAX_INT64)
 }
 
 /**
- * A writer that was killed in a failed sync has left bytes that only the cache has, and no call tells which. They are
- * above the recovery point, and in the last segment, because a roll first syncs the one before.
+ * Rewrites the unsynced end of the log, so that the next sync covers it
+ * (storage/files/file-syncs.ts). A writer that was killed during a failed sync has left bytes that
+ * only the page cache has, and no call tells which. They lie above the recovery point, and in the
+ * last segment, because a roll first syncs the previous one.
  */
 function writeEndAgain(
   fs: FileSystem,
   { last }: LogSegments,
   { recoveryPoint }: LoadedOffsets,
 ): void {
-  // That writer would have replaced a file with another hard link before its first append.
+  // A file with another hard link has no such bytes, because that writer would have replaced it
+  // before its first append.
   if (last === undefined || isShared(fs, last.logPath)) return
   const first = last.translateOffset(highest(recoveryPoint, last.baseOffset))
   if (first !== undefined) last.file.writeAgain?.(first.position)
 }
 
 /**
- * Kafka looks up where the oldest open transaction begins, which opens the offset index there, and an index that was
+ * Looks up the position of the oldest open transaction only for its side effect, so that the files
+ * stay the same as Kafka's. Kafka's lookup opens the offset index there, and an index that was
  * opened is trimmed to whole entries on close.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, maybeIncrementFirstUnstableOffset
@@ -264,7 +292,10 @@ function locateFirstUnstable(
   }
 }
 
-/** The topic id in `partition.metadata`, which is written if it is missing and an id is wanted. */
+/**
+ * Returns the topic id in `partition.metadata`. If that file is missing and an id is wanted, it is
+ * written.
+ */
 function initializeTopicId(
   fs: FileSystem,
   path: string,
@@ -334,7 +365,11 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
   }
 }
 
-/** A running broker may remove or compact a segment. Its records stay readable here, and without its index none would count as aborted. */
+/**
+ * Throws if a segment or its transaction index was removed or replaced since the log was opened, as
+ * a running broker may do. The open segment stays readable, and without its index none of its
+ * records would count as aborted.
+ */
 function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: string): void {
   if (fs.exists(path) && (file.inode === undefined || fs.stat(logPath)?.inode === file.inode))
     return
@@ -344,7 +379,7 @@ function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: 
   })
 }
 
-/** The epochs of the checkpoint; of the batches if it is damaged. */
+/** Returns the leader epochs of the checkpoint or, if that is damaged, those of the batches. */
 function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): LeaderEpochs {
   const stored = ifIntact(() => LeaderEpochs.read(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)))
   if (stored !== undefined) return stored

@@ -1,4 +1,7 @@
-/** The types of the options of a `Log`, for programs without a compiler. */
+/**
+ * The types of the options of a `Log`, which are checked at run time for programs that do not use
+ * TypeScript.
+ */
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import {
   BIGINT,

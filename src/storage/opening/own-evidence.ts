@@ -1,4 +1,8 @@
-/** What a log's own files show, for a program that has no toolkit to ask. */
+/**
+ * Finds the offsets that a log has lost, from the log's own side files alone. A plain `Log` uses
+ * this in its trial, which is the rehearsal of its opening in memory (storage/opening/trial.ts).
+ * The commands have more evidence, and ask sources/losses/writer-losses.ts instead.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -9,12 +13,13 @@ import type { LogSegment } from '../segments/segment.ts'
 import { hiddenRecords } from './hidden-records.ts'
 
 /**
- * The offsets whose loss opening would hide: it rebuilds the indexes that show them, and appends would reuse those of a
- * lost end. Throws the error of a wrong index that hides the end.
+ * Returns the lost offsets whose proof would vanish if the log were opened for writing. The loader
+ * rebuilds the indexes that show them, and appends would reuse the offsets of a lost end.
  *
- * @param fs has the files as they were before the trial
- * @param tried the log, opened in memory
- * @param names of the files in its directory
+ * @param fs the file system with the files as they were before the trial
+ * @param tried the log as the trial has opened it in memory
+ * @param names the names of the files in its directory
+ * @throws CorruptIndexError if a wrong index hides the end of the log
  */
 export function findLostOffsets(
   fs: FileSystem,
@@ -26,9 +31,11 @@ export function findLostOffsets(
   if (hidden !== undefined) throw hidden
   const files = provingFilesIn(names)
   const proof = new LossProof(fs, dir, files)
-  // The indexes of lost earlier segments stay, so opening hides nothing of those.
+  // Whole segments that are lost are left out here. Their indexes stay, so opening the log does not
+  // hide their loss.
   const rebuilt = new LossProof(fs, dir, { ...files, lostSegments: [] })
-  // The indexes on the disk are then those from before a compaction, which the trial has finished.
+  // With `.swap` files, the indexes on the disk are those from before a compaction that the trial
+  // has finished, and prove no gap.
   const isCompacting = names.some((name) => name.endsWith(SWAP_SUFFIX))
   return segments.flatMap((segment, at) => {
     const to = segments[at + 1]?.baseOffset

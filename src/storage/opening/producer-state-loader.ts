@@ -13,22 +13,31 @@ const BATCHES_PER_STEP = 500
 export interface RebuildParams {
   readonly producerState: ProducerState
   readonly segments: LogSegments
-  /** If it is known: transactions that have ended below it are forgotten at once. */
+  /**
+   * The high watermark, if it is known. Transactions that have ended below it are forgotten at
+   * once.
+   */
   readonly highWatermark?: bigint | undefined
   readonly logStartOffset: bigint
-  /** The state is to cover offsets below this one. */
+  /**
+   * The offset below which the rebuilt state covers the log. As in Kafka, it is exclusive despite
+   * its name.
+   */
   readonly lastOffset: bigint
-  /** Before a truncation in steps began; by default, whether there are none now. */
+  /**
+   * Whether the state was empty before a truncation in steps began. By default, it is whether the
+   * state is empty now.
+   */
   readonly hadNoProducers?: boolean | undefined
-  /** Receives the path of the snapshot at `lastOffset`, which is then not synced. */
+  /** A callback that takes over the sync of the snapshot at `lastOffset`, and receives its path. */
   readonly syncLater?: ((snapshot: string) => void) | undefined
-  /** The log was closed properly: without any snapshot there were no producers. */
+  /** Whether the log was closed cleanly. A log without any snapshot then had no producers. */
   readonly reloadFromCleanShutdown: boolean
 }
 
 /**
- * Brings the producer state to `lastOffset`: from the newest usable snapshot, then by replaying the log after it, with
- * snapshots at the bases of the last two segments and at the end.
+ * Brings the producer state to `lastOffset`. It loads the newest usable snapshot, replays the log
+ * after it, and takes snapshots at the base offsets of the last two segments and at the end.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, rebuildProducerState
  */
@@ -76,8 +85,10 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
 }
 
 /**
- * Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`.
- * @returns what has ended the walk of a segment that is only read; the transactions before it, and in later segments, still count
+ * Applies the batches of one segment, from the batch that holds `startOffset` up to the byte
+ * position `end`.
+ * @returns the damage that has ended the walk of a read-only segment, if any. The transactions
+ * before it, and those in later segments, still count.
  */
 function* replaySegment(
   { producerState, highWatermark = -1n }: RebuildParams,
@@ -125,7 +136,8 @@ function* replaySegment(
       }
       const txn = info.append(batch.isControl ? yield* scanner.wholeInSteps(batch) : batch)
       if (txn === undefined) continue
-      // A segment may have millions, and nothing is kept of those below the high watermark.
+      // A transaction that has ended below the high watermark is forgotten at once, because a
+      // segment may have millions.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
     if (scanner.position < (untrimmedEnd?.position ?? 0)) damage = falseHeader(segment)
@@ -137,7 +149,11 @@ function* replaySegment(
   return damage
 }
 
-/** A scanner passes an unknown magic and takes a false size for a torn tail. A log end that was found by an untrimmed index may lie beyond either. */
+/**
+ * Makes the error for a damaged header before the log end. A scanner accepts an unknown magic, and
+ * takes a false size for a torn tail. A log end that was found through an untrimmed index may lie
+ * beyond either.
+ */
 function falseHeader({ logPath: file }: LogSegment): CorruptBatchError {
   return new CorruptBatchError('the batches end before the last entry of the index', { file })
 }

@@ -1,3 +1,7 @@
+/**
+ * Infers from a partition's files whether its last writer has closed it. A log directory has a
+ * clean marker for that, but a partition outside one has not.
+ */
 import { join } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
@@ -14,9 +18,9 @@ import { OFFSET_INDEX_ENTRY_BYTES, OffsetIndex } from '../segments/offset-index.
 import { readConfirmedOffsets } from '../checkpoints/confirmed-offsets.ts'
 
 /**
- * Whether a partition directory outside of a log directory looks closed: every offset index is trimmed, the last segment ends with
- * a complete batch, and if there is data a producer snapshot covers all of it. A writer that dies leaves at
- * least one of these otherwise; a broker's log directory has a separate file for it.
+ * Whether a partition directory looks closed: every offset index is trimmed, the last segment ends
+ * with a complete batch, and a producer snapshot covers all its data. A writer that dies leaves at
+ * least one of these untrue.
  */
 export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
   const names = fs.list(dir)
@@ -48,11 +52,14 @@ export function hasUntrimmedIndex(fs: FileSystem, dir: string, names: readonly s
 interface CompleteEnd {
   /** The offset after the last batch. */
   readonly offset: bigint
-  /** The index names no later offset. */
+  /** Whether the offset index has no entry at or beyond `offset`. */
   readonly fitsIndex: boolean
 }
 
-/** Undefined if a segment does not end with a complete batch, or its index is damaged. */
+/**
+ * Returns the end of a segment, or undefined if the segment does not end with a complete batch, or
+ * its index is damaged.
+ */
 export function completeEnd(
   fs: FileSystem,
   dir: string,

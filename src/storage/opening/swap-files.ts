@@ -1,15 +1,20 @@
+/**
+ * Interprets the `.swap` files that a crash during a compaction leaves, by the rules of Kafka's
+ * `LogLoader`. The loader and the read-only view (storage/opening/swap-view.ts) share these rules.
+ */
 import { CLEANED_SUFFIX, LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 
-/** From `from` up to but excluding `to`. */
+/** The offsets that `.swap` segments cover, from `from` up to but excluding `to`. */
 export interface OffsetRange {
   readonly from: bigint
   readonly to: bigint
 }
 
 /**
- * The `.swap` files among the names of a directory that a start puts in their place. The others belong to a compaction that did
- * not finish: a `.cleaned` file of it begins at their offset or below.
+ * Returns the `.swap` files among the names of a directory that the loader puts in place. The
+ * others belong to a compaction that did not finish, as a `.cleaned` file at or below their offset
+ * shows.
  */
 export function finishedSwaps(names: readonly string[]): readonly string[] {
   const swaps = names.filter((name) => name.endsWith(SWAP_SUFFIX))
@@ -24,7 +29,10 @@ export function finishedSwaps(names: readonly string[]): readonly string[] {
   })
 }
 
-/** The offsets that finished `.swap` files cover: segments that begin there are their sources. Undefined without a log. */
+/**
+ * Returns the offsets that finished `.swap` files cover, or undefined if no `.log.swap` is among
+ * them. The segments that begin in that range are their sources.
+ */
 export function offsetsOfSwaps(
   context: SegmentContext,
   swaps: readonly string[],

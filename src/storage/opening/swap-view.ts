@@ -6,8 +6,9 @@ import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'
 import { readingContext } from '../segments/context.ts'
 
 /**
- * A partition directory that is only read, with its segments as the next start makes them. A crash in the middle of a compaction
- * can leave records in finished `.swap` files alone. Here these have their later names, and what they replace is gone.
+ * A read-only view of a partition directory, with the segments that it will have after its next
+ * recovery. A crash in the middle of a compaction can leave records only in finished `.swap` files.
+ * The view shows these files under their final names, and hides the segments that they replace.
  */
 export class SwapView extends RenamingFileSystem {
   readonly #dir: string
@@ -25,7 +26,10 @@ export class SwapView extends RenamingFileSystem {
     this.#replaced = new Set(names.replaced)
   }
 
-  /** The same file system if no segment depends on a `.swap` file: a compaction that is at work is let be. */
+  /**
+   * Returns the view, or `fs` itself if each `.log.swap` still has a segment of the same name, as
+   * during a compaction that is still running.
+   */
   static over(fs: FileSystem, dir: string): FileSystem {
     const names = fs.list(dir)
     const finished = finishedSwaps(names)
@@ -42,7 +46,7 @@ export class SwapView extends RenamingFileSystem {
     return new SwapView(fs, dir, { finished, replaced })
   }
 
-  /** In the `.swap` file until a start has renamed it. */
+  /** Returns the path of the `.swap` file, until a starting broker has renamed that. */
   protected override actual(path: string): string {
     const swap = resolve(path + SWAP_SUFFIX)
     const isFinished = dirname(swap) === this.#dir && this.#finished.has(basename(swap))
@@ -52,7 +56,8 @@ export class SwapView extends RenamingFileSystem {
   override list(dir: string): string[] {
     const names = this.below.list(dir)
     const finished = names.filter((name) => this.#finished.has(name))
-    // Another directory, or a start has put them in place.
+    // The listing is unchanged for another directory, or if a starting broker has put the files in
+    // place meanwhile.
     if (resolve(dir) !== this.#dir || finished.length === 0) return names
     const others = names.filter((name) => !this.#finished.has(name) && !this.#replaced.has(name))
     return [...new Set([...others, ...finished.map(plainName)])].sort()

@@ -1,3 +1,16 @@
+/**
+ * A trial is a rehearsal in memory that shows what opening some logs for writing would destroy.
+ * Recovery truncates a log at its first damaged batch, and removes the later segments. Those
+ * changes are called cuts, and may take valid records with them. Recovery also rebuilds the side
+ * files, which may be the only proof that offsets were lost earlier.
+ *
+ * The writer therefore first does its work with the real loader on an overlay, which keeps all
+ * changes in memory (storage/files/overlay-file-system.ts). {@link Trial.judge} then counts the
+ * valid records in the cuts, and adds the lost offsets that the writer has found.
+ * storage/opening/consent.ts refuses those losses unless the user has accepted them, and issues the
+ * permit with which the same cuts are made on the disk (storage/opening/permit.ts). A refusal thus
+ * leaves every file as it was.
+ */
 import { resolve } from 'node:path'
 import type { FileSystem } from '../files/file-system.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
@@ -5,61 +18,76 @@ import { type DamagedEnd, type EndCheck, findDamagedEnd } from './damaged-end.ts
 import { type LostRecords, lostRecords } from './lost-records.ts'
 import { type LoadedLog, type LoadFinding, Permit } from './permit.ts'
 
-/** Offsets that a log is proven to have had, and lacks. Both ends are included. */
+/** Offsets that a log is proven to have had, and now lacks. Both ends are included. */
 export interface LostOffsets {
   readonly firstOffset: bigint
   readonly lastOffset: bigint
-  /** Names them, and says what proves the loss. */
+  /** A sentence that names the offsets, and says what proves their loss. */
   readonly message: string
 }
 
-/** What a writer would take from a log beyond what its user has named. A torn tail is not part of it. */
+/**
+ * The harm that a writer would do to a log beyond what its user has asked for. Removing a torn last
+ * batch is not counted.
+ */
 export interface PlannedLoss {
   /** The partition directory. */
   readonly dir: string
-  /** The valid records that recovery removes, because they follow damage. */
+  /** The number of valid records that recovery removes because they follow damage. */
   readonly records: number
-  /** The records go for another reason: the log ends below this stored start. */
+  /** The stored log start, if the records are instead removed because the log ends below it. */
   readonly startBeyondEnd?: bigint | undefined
-  /** Writing removes their proof, and gives those at the log end to new records. */
+  /**
+   * The offsets that are lost already. Writing removes their proof, and gives those at the log end
+   * to new records.
+   */
   readonly lost?: readonly LostOffsets[] | undefined
-  /** The log is a mirror's, and the configs of its cluster remove records that it keeps. */
+  /**
+   * Whether the log is a mirror's, and the configs of the mirrored cluster would remove records
+   * that the mirror keeps.
+   */
   readonly takesKeptRecords?: boolean | undefined
 }
 
 /** A log as the loader has left it in a trial. */
 export interface TriedLog extends LostRecords {
-  /** Absolute. */
+  /** The absolute path of the partition directory. */
   readonly dir: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** The findings that take bytes from the log. */
+  /** The loader's findings that take bytes from the log. */
   readonly cuts: readonly LoadFinding[]
   readonly damagedEnd: DamagedEnd | undefined
   /** The offsets of a last batch that is cut although its checksum is right. */
   readonly lost: readonly LostOffsets[]
 }
 
-/** What a writer knows of its logs beyond what their loader sees. */
+/** The facts that a writer knows of its logs, and that the loader cannot see. */
 export interface LossEvidence {
-  /** The offsets that are lost already, given the logs as the trial has left them. */
+  /** Returns the offsets that are lost already, given the logs as the trial has left them. */
   readonly lostOffsets: (logs: readonly TriedLog[]) => readonly Pick<PlannedLoss, 'dir' | 'lost'>[]
-  /** A snapshot holds the records below this offset, so they are no loss. */
+  /** The offset below which a snapshot holds the records, so that removing them is no loss. */
   readonly heldBelow?: bigint | undefined
-  /** The user has named all that the loader removes. */
+  /**
+   * Whether the user has asked for all that the loader removes, so that no removed record counts as
+   * a loss.
+   */
   readonly isCutWanted?: boolean | undefined
 }
 
-/** For logs whose lost offsets are nobody's concern here, such as replicas that fetch them again. */
+/**
+ * The evidence for logs whose lost offsets do not matter here, such as replicas that fetch them
+ * again.
+ */
 export const NO_EVIDENCE: LossEvidence = { lostOffsets: () => [] }
 
-/** What the same loads would do on the disk. `permitFor` turns it into a permit. */
+/** The effect that the trial's loads would have on the disk. `permitFor` turns it into a permit. */
 export interface TrialResult {
   readonly logs: readonly TriedLog[]
   readonly plannedLosses: readonly PlannedLoss[]
 }
 
-/** The files that a writer may change, and the permit with which it loads the logs among them. */
+/** The file system that a writer may change, and the permit with which it loads the logs there. */
 export interface Permitted<Files extends FileSystem = FileSystem> {
   readonly fs: Files
   readonly permit: Permit
@@ -68,8 +96,9 @@ export interface Permitted<Files extends FileSystem = FileSystem> {
 type Load = Pick<LoadedLog, 'loadFindings' | 'logStartOffset' | 'logEndOffset'>
 
 /**
- * The one way to learn what a writer puts at stake. The writer does its work on {@link fs}, which keeps all changes in
- * memory, and loads its logs with {@link permit}, which checks the end of each and notes it. {@link judge} then gives the result.
+ * One trial. The writer does its work on {@link fs}, and loads its logs with {@link permit}, which
+ * allows any cut, checks the end of each log, and records the load. {@link judge} then gives the
+ * result.
  */
 export class Trial implements Permitted<OverlayFileSystem> {
   readonly fs: OverlayFileSystem
@@ -99,14 +128,20 @@ export class Trial implements Permitted<OverlayFileSystem> {
     return this.#ends.get(path)
   }
 
-  /** A log that does not look closed is loaded a second time, and both loads may cut it. */
+  /**
+   * Records a load. The findings add up, because a log that does not look closed is loaded a second
+   * time, and both loads may cut it.
+   */
   #note({ dir, loadFindings, logStartOffset, logEndOffset }: LoadedLog): void {
     const path = resolve(dir)
     const all = [...(this.#loads.get(path)?.loadFindings ?? []), ...loadFindings]
     this.#loads.set(path, { loadFindings: all, logStartOffset, logEndOffset })
   }
 
-  /** Reads the bytes that would go, so it must be called before the disk changes. */
+  /**
+   * Returns the result of the trial. It reads the bytes that would be removed, so it must be called
+   * before the disk changes.
+   */
   judge(evidence: LossEvidence): TrialResult {
     const { heldBelow = 0n, isCutWanted } = evidence
     const logs = Array.from(this.#loads, ([dir, { loadFindings, ...offsets }]): TriedLog => {
@@ -115,7 +150,8 @@ export class Trial implements Permitted<OverlayFileSystem> {
       const { logStartOffset } = offsets
       const removed = lostRecords(this.#below, unnamed, { heldBelow, logStartOffset })
       const damagedEnd = this.#ends.get(dir)
-      // If recovery has met earlier damage, the last batch is one of many that go.
+      // If recovery has cut the log at earlier damage, the last batch is one of many that go, and
+      // is not reported by itself.
       const isCutThere = cuts.some(({ position }) => position === damagedEnd?.position)
       const lost = isCutThere && damagedEnd?.lost !== undefined ? [damagedEnd.lost] : []
       return { dir, ...offsets, cuts, damagedEnd, lost, ...removed }
@@ -127,7 +163,10 @@ export class Trial implements Permitted<OverlayFileSystem> {
     return { logs, plannedLosses }
   }
 
-  /** The changes of files that the cuts of these logs come to. */
+  /**
+   * Returns the changes of the segments that the cuts of these logs concern, from which a backup is
+   * made.
+   */
   changesOf(logs: readonly TriedLog[]): readonly FileChange[] {
     const files = new Set(logs.flatMap(({ cuts }) => cuts.map(({ file }) => resolve(file))))
     return files.size === 0 ? [] : this.fs.changes().filter(({ path }) => files.has(path))

@@ -1,6 +1,25 @@
 /**
- * A command cannot change several directories in one step. While it changes them, `kafkats-unfinished` has a list of
- * them, so that half of its work is never taken for the whole. docs/formats/kafkats-unfinished.md has the formats.
+ * The rollback journal makes a command that writes several partitions all or nothing. No system
+ * call changes several directories at once. So the command first records in a journal what it is
+ * about to do, and removes the journal when it has finished. That removal is the commit.
+ *
+ * While a journal exists, the work is unfinished. Readers and other writers refuse its partitions,
+ * so that half of the work is never taken for the whole. If the command fails, it rolls its work
+ * back. If it is killed, the same command does so when it is run again, or `recover --take-back`
+ * does (storage/writer/take-back.ts). A rollback is refused if another writer has changed the
+ * partitions since.
+ *
+ * Journals are in a directory `kafkats-unfinished`, which lies beside the partitions, or inside a
+ * single one. There are two kinds:
+ *
+ * - A copy creates whole partitions. It stages them in that directory, and its journal
+ *   `partitions-N.json` has the sizes of their segments while they are moved into place
+ *   (storage/writer/new-partitions.ts).
+ * - An append, such as `import`, writes in place. Its journal in `append.N` has the old end of each
+ *   log, and the checksum of each new batch (storage/writer/listed-append.ts).
+ *
+ * This file finds and reads journals, and refuses the directories that they cover.
+ * docs/formats/kafkats-unfinished.md has the formats.
  */
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
@@ -17,27 +36,42 @@ const COPY_LIST = /^partitions-\d+\.json$/
 export const APPEND_FOLDER: RegExp = /^append\.\d+$/
 export const APPEND_LIST_NAME = 'partitions.ndjson'
 export const APPEND_BATCHES_NAME = 'batches'
-/** In the list of an append, this name stands for the directory that has the `kafkats-unfinished`. */
+/**
+ * The name that stands, in the journal of an append, for the directory that holds the
+ * `kafkats-unfinished`.
+ */
 export const ITSELF = '.'
 const MAX_LIST_BYTES = 256 * 1024 * 1024
 
-/** The lists of the commands that run in this thread. Their work is not unfinished for themselves. */
+/**
+ * The paths of the journals of the commands that run in this thread. They are skipped, so that a
+ * command does not refuse its own work.
+ */
 export const OWN_LISTS: Set<string> = new Set()
 
-/** The list of a command that has not finished. */
+/** The journal of a command that has not finished. */
 export interface UnfinishedWork {
-  /** A copy lists the directories that it creates. An append also lists the logs that it continues. */
+  /**
+   * A copy records the directories that it creates. An append also records the existing logs that
+   * it continues.
+   */
   readonly kind: 'copy' | 'append'
-  /** The directory that has the `kafkats-unfinished`. */
+  /** The directory that holds the `kafkats-unfinished`. */
   readonly dir: string
   readonly path: string
-  /** The words by which the same command knows its append. */
+  /**
+   * The command line of an append, by which the same command recognizes its journal when it is run
+   * again.
+   */
   readonly command?: string | undefined
-  /** What the list says of each partition, by its name. Nothing of it has been checked. */
+  /**
+   * The journal's entry for each partition, by directory name. The entries are parsed JSON that has
+   * not been validated.
+   */
   readonly partitions: Readonly<Record<string, unknown>>
 }
 
-/** The lists in the `kafkats-unfinished` of a directory. */
+/** Returns the journals in the `kafkats-unfinished` of a directory, except those of this thread. */
 export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
   const holder = join(dir, UNFINISHED_NAME)
   const names = ifIntact(() => (isFolder(fs, holder) ? fs.list(holder) : [])) ?? []
@@ -54,7 +88,10 @@ export function unfinishedIn(fs: FileSystem, dir: string): readonly UnfinishedWo
   })
 }
 
-/** A line that is torn or damaged names no partition, and neither does a list that has just been removed. */
+/**
+ * Parses each line of a journal as a JSON object. A torn or damaged line names no partition, and
+ * neither does a journal that has just been removed.
+ */
 function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknown>>[] {
   const text = ifIntact(() => fs.readFile(path, MAX_LIST_BYTES).toString()) ?? ''
   return text.split('\n').map((line) => {
@@ -67,46 +104,60 @@ function readLines(fs: FileSystem, path: string): Readonly<Record<string, unknow
   })
 }
 
+/** Whether a journal has an entry for a partition directory. */
 export function isListedIn({ partitions }: UnfinishedWork, dir: string): boolean {
   return Object.hasOwn(partitions, basename(dir))
 }
 
-/** The lists in a directory, and those beside it that name it. */
+/** Returns the journals that concern a directory: those in it, and those beside it that name it. */
 export function unfinishedAt(fs: FileSystem, dir: string): readonly UnfinishedWork[] {
   const beside = unfinishedIn(fs, dirname(dir)).filter((each) => isListedIn(each, dir))
   return [...unfinishedIn(fs, dir), ...beside]
 }
 
-/** The lists inside some partitions. Outside a log directory, a partition that exists can have its list in itself. */
+/**
+ * Returns the journals inside the partition directories among `names`, which are entries of `dir`.
+ * Outside a log directory, an existing partition can hold its own journal.
+ */
 export function unfinishedAmong(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
 ): readonly UnfinishedWork[] {
-  // A partition directory that cannot be entered fails only the commands that need its records.
+  // An error is ignored here, so that a partition directory that cannot be entered fails only the
+  // commands that need its records.
   const hasLists = (name: string): boolean =>
     parsePartitionFolder(name) !== undefined &&
     bestEffort(() => fs.exists(join(dir, name, UNFINISHED_NAME))) === true
   return names.filter(hasLists).flatMap((name) => unfinishedIn(fs, join(dir, name)))
 }
 
-/** Tells the work that does not concern a reader, because that has chosen other topics. */
+/**
+ * Returns true for a journal that does not concern a reader, because the reader has chosen other
+ * topics.
+ */
 export type OtherWork = (work: UnfinishedWork) => boolean
 
-/** Throws NotAPartitionError for a partition that a list names, and for a directory that has a list. */
+/**
+ * Throws NotAPartitionError for a partition that a journal names, and for a directory that holds a
+ * journal.
+ */
 export function refuseUnfinished(
   fs: FileSystem,
   shown: string,
   dir = resolve(shown),
   isOther?: OtherWork,
 ): void {
-  // No command writes there, and each look would be a request.
+  // A bucket is not checked: no command writes there, and each check would be a request.
   if (originOf(fs, dir).isOverNetwork) return
   const work = unfinishedAt(fs, dir).find((each) => isOther?.(each) !== true)
   if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
 
-/** The same for the entries of a directory that is no log directory. */
+/**
+ * Throws NotAPartitionError if one of the partitions among `names` holds its own journal. It is for
+ * a directory that is no log directory.
+ */
 export function refuseUnfinishedAmong(
   fs: FileSystem,
   { dir, shown }: { readonly dir: string; readonly shown: string },
@@ -118,13 +169,19 @@ export function refuseUnfinishedAmong(
   if (work !== undefined) throw unfinishedError(fs, shown, work)
 }
 
-/** The topics of the partitions that a list names. A log with a free name is its own topic. */
+/**
+ * Returns the topics of the partitions that a journal names. A log that is not named
+ * `topic-partition` is its own topic.
+ */
 export function topicsOfWork({ dir, partitions }: UnfinishedWork): readonly string[] {
   const names = Object.keys(partitions).map((name) => (name === ITSELF ? basename(dir) : name))
   return names.map((name) => parsePartitionFolder(name)?.topic ?? name)
 }
 
-/** Both refusals, for a directory that is opened as a log directory. */
+/**
+ * Applies {@link refuseUnfinished} and {@link refuseUnfinishedAmong} to a directory that is opened
+ * as a log directory.
+ */
 export function refuseUnfinishedRoot(fs: FileSystem, shown: string): void {
   const dir = resolve(shown)
   refuseUnfinished(fs, shown, dir)
@@ -143,12 +200,15 @@ export function unfinishedError(
   })
 }
 
-/** What a message calls some work. */
+/** Returns the words with which a message names the command of a journal. */
 export function nameOfWork({ kind, command = 'import' }: UnfinishedWork): string {
   return kind === 'copy' ? 'the copy' : `"${command}"`
 }
 
-/** Names the whole `kafkats-unfinished` if it has nothing else, because an empty one stops Kafka too. */
+/**
+ * Returns the hint that says which path to remove in order to keep the unfinished work. It names
+ * the whole `kafkats-unfinished` if that has nothing else, because an empty one stops Kafka too.
+ */
 export function keepingHint(fs: FileSystem, { kind, dir, path }: UnfinishedWork): string {
   const holder = join(dir, UNFINISHED_NAME)
   const own = kind === 'copy' ? path : dirname(path)

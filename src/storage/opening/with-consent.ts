@@ -1,4 +1,9 @@
-/** How a log that is opened by itself gets its permit: in `Log.open`, in a `LogManager`, and as the metadata log. */
+/**
+ * Opens a single log for `Log.open`, for a `LogManager`, or as the metadata log, and first gets its
+ * permit, which says what recovery may truncate (storage/opening/permit.ts). Unless a shortcut
+ * shows that nothing is at risk, the log is loaded twice: in a trial in memory
+ * (storage/opening/trial.ts), and then on the disk.
+ */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
@@ -27,7 +32,10 @@ const PROGRAM_HINT: ConsentHint = ({ dir, startBeyondEnd }) => ({
       : START_HINT,
 })
 
-/** The refusal of a log that is only read, and of which no record would show. */
+/**
+ * Makes the error for a read-only log whose stored start lies beyond its end, so that none of its
+ * records would be visible.
+ */
 export function startBeyondEnd(dir: string, logStartOffset: bigint): LossNotAcceptedError {
   return new LossNotAcceptedError(
     `the log start ${logStartOffset} lies beyond the end of ${dir}, so all its records would count as deleted; nothing was changed`,
@@ -36,9 +44,10 @@ export function startBeyondEnd(dir: string, logStartOffset: bigint): LossNotAcce
 }
 
 /**
- * Opens a log as `load` does, unless that would remove valid records or reuse their offsets, and the options do not
- * accept it. A refusal leaves every file as it is. Throws LossNotAcceptedError.
- * @param given.permit from a caller that has made the trial already
+ * Opens a log with `load`, unless that would remove valid records or reuse their offsets, and the
+ * options do not accept it. A refusal leaves every file as it is.
+ * @param given.permit the permit of a caller that has made the trial already
+ * @throws LossNotAcceptedError
  */
 export function* openWithConsent<L extends OpenLog>(
   dir: string,
@@ -54,12 +63,12 @@ export function* openWithConsent<L extends OpenLog>(
   if (!fs.exists(dir)) return yield* load(dir, { ...options, permit: permitWithoutCuts() })
   const names = ifIntact(() => fs.list(dir)) ?? []
   const hasGoodEnd = (): boolean => findDamagedEnd(fs, dir, endCheck, names) === undefined
-  // The user has accepted any loss, and does not ask what it is.
+  // No trial is needed if the user has accepted any loss, and does not ask what is lost.
   if (acceptLoss && onLoss === undefined && hasGoodEnd())
     return yield* load(dir, { ...options, permit: permitForAnyLoss() })
   if (bestEffort(() => isClosedIntact(fs, dir, names, options)) === true && hasGoodEnd())
     return yield* load(dir, { ...options, looksClosed: true, permit: permitWithoutCuts() })
-  // The second opening knows the batches that the first has checked.
+  // The two loads share a cache, so that the second does not check the same batches again.
   const twice = { ...options, verifiedLogs: options.verifiedLogs ?? new VerifiedLogs() }
   const { result, lostSegments } = yield* tryOpening(new Trial(fs, { endCheck }), dir, twice, load)
   const permit = permitFor(result, { acceptLoss }, PROGRAM_HINT)
@@ -71,7 +80,10 @@ export function* openWithConsent<L extends OpenLog>(
   }
 }
 
-/** @returns also the lost segments whose indexes are to stay */
+/**
+ * Loads the log in a trial. Returns the trial's result, and the base offsets of the lost segments
+ * whose indexes must stay as proof.
+ */
 function* tryOpening(
   trial: Trial,
   dir: string,
@@ -92,7 +104,8 @@ function* tryOpening(
     const names =
       options.acceptLoss === true || options.ignoresLostOffsets === true ? undefined : fs.list(dir)
     const result = trial.judge({
-      // Valid records that go are refused already, and their offsets are not lost yet.
+      // Lost offsets are not searched if valid records would be removed. That is refused already,
+      // and their offsets are not lost yet.
       lostOffsets: ([tried]) =>
         names === undefined || tried?.records !== 0 || tried.lost.length > 0
           ? []
