@@ -14,20 +14,31 @@ import { ranked } from './replicas.ts'
 import type { DataRootPath, PartitionPath } from './resolve-path.ts'
 
 /**
- * Decides which copy of a cluster's metadata counts: the one with the highest last epoch and end offset, as in an election. A
- * copy that is older never takes the place of a damaged one.
+ * Chooses which copy of a cluster's metadata log a command uses, when the log directories of
+ * several nodes are named. The copy with the highest last epoch and end offset wins, as in a Raft
+ * election, unless it belongs to a controller that came back with an empty disk. An older copy
+ * never takes the place of a damaged newer one, although its records may be used to complete it.
  */
 export class MetadataChoice {
-  /** The best comes first. */
+  /** All copies, with the best one first. */
   readonly copies: readonly MetadataCopy[]
-  /** The copies that have another history than the best, with the evidence. */
+  /**
+   * The copies whose history differs from that of the best copy, each with a sentence that gives
+   * the evidence.
+   */
   readonly conflicts: ReadonlyMap<MetadataCopy, string>
-  /** The contents of the best copy; undefined if it is empty, or has lost records that no other has. */
+  /**
+   * The contents of the best copy. Undefined if it is empty, or has lost records that no other copy
+   * has.
+   */
   readonly log: MetadataLog | undefined
   readonly #roots: readonly DataRootPath[]
   #topicIds: ReadonlySet<string> | undefined
 
-  /** @param roots the log directories of the cluster that are at hand */
+  /**
+   * @param paths the directories of the copies of the metadata log
+   * @param logDirs the available log directories of the cluster
+   */
   constructor(paths: readonly PartitionPath[], roots: readonly DataRootPath[]) {
     this.#roots = roots
     const byEnd = withLostEnds(newestFirst(paths.map((path) => new MetadataCopy(path))))
@@ -43,7 +54,8 @@ export class MetadataChoice {
     }
     const newest = firstIntactOfEqual(byEnd)
     const rivals = newest === undefined ? new Map<MetadataCopy, string>() : conflictsWith(newest)
-    // A controller that came back empty soon has the highest epoch.
+    // A controller that came back with an empty disk soon has the highest epoch. Its copy loses to
+    // a conflicting one that has the topics which are on the disks.
     const isWiped =
       rivals.size > 0 && newest?.contents.log !== undefined && !this.knowsDisks(newest)
     const rival = isWiped ? [...rivals.keys()].find((copy) => this.knowsDisks(copy)) : undefined
@@ -56,12 +68,15 @@ export class MetadataChoice {
     this.log = best?.contents.error === undefined ? best?.contents.log : this.#pieced(best)
   }
 
-  /** Whether a partition directory has a topic id. */
+  /** Whether any partition directory has this topic id. */
   isOnDisk(topicId: string): boolean {
     return this.#idsOnDisk().has(topicId)
   }
 
-  /** Whether a copy has the topic of some partition directory, or any topic if there are no such directories. */
+  /**
+   * Whether a copy has the topic of at least one partition directory. If no directory has a topic
+   * id, any topic in the copy is enough.
+   */
   knowsDisks({ contents }: MetadataCopy): boolean {
     const ids = this.#idsOnDisk()
     return [...(contents.log?.state.topics.keys() ?? [])].some(
@@ -69,7 +84,10 @@ export class MetadataChoice {
     )
   }
 
-  /** An unreadable partition is left out, so that it does not fail the commands on other topics. */
+  /**
+   * Returns the topic ids of all partition directories. An unreadable partition is skipped, so that
+   * it does not fail commands on other topics.
+   */
   #idsOnDisk(): ReadonlySet<string> {
     this.#topicIds ??= new Set(
       this.#roots
@@ -79,7 +97,10 @@ export class MetadataChoice {
     return this.#topicIds
   }
 
-  /** Why there is no {@link log}, if an older copy can be read. */
+  /**
+   * The error that explains why {@link log} is undefined although an older copy can be read.
+   * Undefined in any other situation.
+   */
   get loss(): KafkatsError | undefined {
     const [best] = this.copies
     if (best?.contents.error === undefined || this.log !== undefined) return undefined
@@ -114,7 +135,7 @@ export class MetadataChoice {
     return [...notes, `the newest metadata, in ${shown}, ${state} (${error.message}); ${outcome}`]
   }
 
-  /** Undefined without a copy. */
+  /** Returns the chosen metadata with the notes on the choice, or undefined if there is no copy. */
   chosen(): ChosenMetadata | undefined {
     const [best] = this.copies
     if (best === undefined) return undefined
@@ -125,10 +146,15 @@ export class MetadataChoice {
     return { dir, metadata, notes: this.notes }
   }
 
-  /** The contents of a damaged copy, from the newest intact snapshot and the intact batches of all copies that agree with it. */
+  /**
+   * Reconstructs the contents of a damaged copy from the newest intact snapshot and the intact
+   * batches of all copies that agree with it. Returns undefined if those do not reach its end.
+   */
   #pieced(best: MetadataCopy): MetadataLog | undefined {
     const related = this.copies.filter((copy) => !this.conflicts.has(copy))
-    // Snapshots are committed, but the log of an older epoch may end in other records just where the best copy is damaged.
+    // Snapshots contain only committed records. The log of an older epoch, however, may end in
+    // uncommitted records just where the best copy is damaged, so it is used only if its last batch
+    // can be compared.
     const dirs = related
       .slice(1)
       .filter(
@@ -142,7 +168,7 @@ export class MetadataChoice {
       related.flatMap((copy) => copy.snapshots),
       [({ offset }) => offset],
     )
-    // Any files will do whose records reach the end of the best copy.
+    // Any combination of files is good enough if its records reach the end of the best copy.
     for (const snapshot of [...snapshots, undefined]) {
       const log = bestEffort(() => readPiecedLog(fs, [dir, ...dirs], snapshot, best.endOffset))
       if (log !== undefined)
@@ -152,13 +178,19 @@ export class MetadataChoice {
   }
 }
 
-/** A copy stays the first if it is behind another only because it has lost its end. */
+/**
+ * Ranks the copies again by the ends that they had before any loss, so that a copy stays first if
+ * it is behind only because it has lost its end. If that does not change the first copy, `copies`
+ * is returned unchanged.
+ */
 function withLostEnds(copies: readonly MetadataCopy[]): readonly MetadataCopy[] {
   const former = newestFirst(copies.map((copy) => copy.withLostEnd()))
   return former[0]?.path === copies[0]?.path ? copies : former
 }
 
-/** The first copy, or an intact one with the same end. */
+/**
+ * Returns the first intact copy that has the same end as the first copy, or else the first copy.
+ */
 function firstIntactOfEqual(copies: readonly MetadataCopy[]): MetadataCopy | undefined {
   const [first] = copies
   const equal = copies.filter(

@@ -1,4 +1,7 @@
-/** Finds the copies of a cluster's metadata log among the paths of a command. */
+/**
+ * Finds the copies of a cluster's metadata log among the paths of a command. A copy is bare if it
+ * is a `__cluster_metadata-0` directory without the rest of its log directory.
+ */
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
@@ -11,7 +14,11 @@ import { type PartitionPath, resolvePath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { survey } from './survey.ts'
 
-/** Bare copies have no `meta.properties` by which the directory above them would count as a cluster. */
+/**
+ * Returns a source in which each directory that has bare copies further down is replaced by the
+ * directories below it. Path resolution does that only for a cluster, which it recognizes by the
+ * `meta.properties` files that bare copies lack.
+ */
 export function withCopiesBelow(source: Source): Source {
   const { fs } = source
   const isBare = (dir: string): boolean =>
@@ -28,7 +35,10 @@ export function withCopiesBelow(source: Source): Source {
   return source.withPaths(paths)
 }
 
-/** Throws InvalidArgumentError for a path that is neither a copy nor a log directory. */
+/**
+ * Returns the directories of the metadata logs that a source names. Throws InvalidArgumentError for
+ * a path that is neither such a copy nor a log directory.
+ */
 export function copiesIn(source: Source): readonly PartitionPath[] {
   const { fs, named } = source
   const isCopy = ({ name, dir, root }: PartitionPath): boolean =>
@@ -36,7 +46,8 @@ export function copiesIn(source: Source): readonly PartitionPath[] {
   for (const found of named) if (found.kind !== 'partition' || !isCopy(found)) needDataRoot(found)
   survey(source, 'metadata')
   let copies = named.flatMap(partitionsAt).filter(isCopy)
-  // Whole log directories must be of one node or one cluster, and the metadata log of a node may be on a disk nearby.
+  // `source.node()` checks that complete log directories belong to one node. That node's metadata
+  // log may be in a nearby log directory that was not named.
   if (
     source.cluster === undefined &&
     named.every((found) => found.kind === 'data-root' && isDataRoot(fs, found.dir))
@@ -48,7 +59,10 @@ export function copiesIn(source: Source): readonly PartitionPath[] {
   return [...new Map(copies.map((each) => [each.dir, each])).values()]
 }
 
-/** The id of the cluster; undefined if all copies are bare. Throws InvalidArgumentError for copies of several clusters. */
+/**
+ * Returns the cluster id of the copies, or undefined if all are bare. Throws InvalidArgumentError
+ * for copies of several clusters.
+ */
 export function clusterIdOf({ copies }: MetadataChoice, hint: string): string | undefined {
   const [first, ...others] = copies.filter(({ meta }) => meta?.clusterId !== undefined)
   const stranger = others.find(({ meta }) => meta?.clusterId !== first?.meta?.clusterId)
@@ -61,7 +75,10 @@ export function clusterIdOf({ copies }: MetadataChoice, hint: string): string | 
   return first?.meta?.clusterId
 }
 
-/** A sentence on the voters and brokers whose copies are not at hand; none if all are. */
+/**
+ * Words a note on the voters and brokers whose copies were not given, and may be newer. Returns
+ * none if all were given.
+ */
 export function unseenNotes({ copies, log }: Pick<MetadataChoice, 'copies' | 'log'>): string[] {
   if (log === undefined) return []
   const nodes = [...new Set([...log.voters, ...log.state.brokers.keys()])].sort((a, b) => a - b)

@@ -13,25 +13,38 @@ import type { PartitionPath } from './resolve-path.ts'
 import { ranked } from './replicas.ts'
 
 interface CopyContents {
-  /** Undefined if the copy is damaged or empty. */
+  /** The replayed metadata log. Undefined if the copy is damaged or empty. */
   readonly log?: MetadataLog | undefined
   readonly error?: KafkatsError
 }
 
-/** One node's metadata log together with its snapshots. */
+/**
+ * One node's copy of the KRaft metadata log, together with its snapshots. The constructor reads
+ * only where the copy starts and ends, and the records are replayed on the first use of `contents`.
+ */
 export class MetadataCopy {
   readonly path: PartitionPath
-  /** Undefined outside of a log directory. */
+  /**
+   * The `meta.properties` of the copy's log directory. Undefined if the copy is not in a log
+   * directory.
+   */
   readonly meta: MetaProperties | undefined
-  /** From the oldest. */
+  /** The snapshots, from the oldest to the newest. */
   readonly snapshots: readonly SnapshotFile[]
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** The newest snapshot counts here and in `endOffset`, because a node that has just fetched one has no batch. */
+  /**
+   * The last leader epoch. Like `endOffset`, it takes the newest snapshot into account, because a
+   * node that has just fetched a snapshot has no batch.
+   */
   readonly lastEpoch: number
   readonly endOffset: bigint
   #contents: CopyContents | undefined
 
+  /**
+   * @param expected the end that the copy had before it lost records, which overrides the end that
+   * its files show
+   */
   constructor(path: PartitionPath, former?: Pick<MetadataCopy, 'lastEpoch' | 'endOffset'>) {
     const { fs, dir } = path
     const { logStartOffset, logEndOffset, lastEpoch } = extentOf(path)
@@ -49,10 +62,13 @@ export class MetadataCopy {
     return (this.#contents ??= this.#read())
   }
 
-  /** The copy as damaged and with its former end, if its leader epochs prove that it was longer. */
+  /**
+   * If the leader epochs prove that the copy was once longer, returns a copy that has that end and
+   * counts as damaged. Otherwise returns this copy.
+   */
   withLostEnd(): MetadataCopy {
     const { fs, dir } = this.path
-    // The last epoch may never have had a record.
+    // The last epoch may never have had a record, so the proven end belongs to the epoch before it.
     const [previous, last] = knownEpochs(fs, dir).slice(-2)
     if (previous === undefined || last === undefined || last.startOffset <= this.endOffset)
       return this
@@ -65,14 +81,19 @@ export class MetadataCopy {
     return copy
   }
 
-  /** The intact batches from the one that holds an offset on. Each is valid until the next. */
+  /**
+   * Yields the intact batches, starting with the one that contains `startOffset`. Each batch is
+   * valid only until the next one is requested.
+   */
   *batchesFrom(startOffset: bigint): Generator<Batch, void, void> {
     const { fs, dir } = this.path
     for (const event of new PartitionWalk(readOnlyContext(fs, dir), { read: 'whole', startOffset }))
       if (event.kind === 'batch') yield event.batch
   }
 
-  /** Undefined if no intact batch holds the offset. */
+  /**
+   * Describes the batch that contains an offset. Returns undefined if no intact batch contains it.
+   */
   findBatch(offset: bigint): { crc: number; epoch: number; timestamp: bigint } | undefined {
     return ifIntact(() => {
       for (const { baseOffset, crc, partitionLeaderEpoch, maxTimestamp } of this.batchesFrom(

@@ -1,9 +1,18 @@
+/**
+ * Compares two nodes' copies of the KRaft metadata log, to find out whether they have the same
+ * history. They do not if, for example, a controller was formatted again and has formed a new
+ * quorum.
+ */
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { MetadataCopy } from './metadata-copy.ts'
 
-/** The first offset at which two copies hold different batches. Raft's logs agree up to any batch that they share, so few are read. */
+/**
+ * Returns the first offset at which two copies have different batches, or undefined if they agree
+ * wherever both have one. Raft logs are identical up to any batch that they share, so a binary
+ * search is enough.
+ */
 export function findDivergence(a: MetadataCopy, b: MetadataCopy): bigint | undefined {
   const differs = (offset: bigint): boolean => {
     const [one, other] = [a.findBatch(offset), b.findBatch(offset)]
@@ -23,11 +32,12 @@ export function findDivergence(a: MetadataCopy, b: MetadataCopy): bigint | undef
 }
 
 /**
- * Why one quorum cannot have written both copies; undefined if it can. A copy may lag, and may end in records that were never
- * committed. Snapshots and partition directories come only from committed records.
+ * Returns a sentence on why a single quorum cannot have written both copies, or undefined if it
+ * can. A copy of the same quorum may lag, and may end in records that were never committed.
+ * Snapshots and partition directories result only from committed records.
  *
- * @param newer the one with the higher last epoch and end offset
- * @param isOnDisk whether a partition directory has a topic id
+ * @param newer the copy with the higher last epoch and end offset
+ * @param isOnDisk returns whether any partition directory has a given topic id
  */
 export function findConflict(
   newer: MetadataCopy,
@@ -48,14 +58,15 @@ export function findConflict(
   if (newer.endOffset < committed && newer.contents.log !== undefined)
     return `the one with the higher epoch ends at offset ${newer.endOffset}, before the other's snapshot at ${committed}`
   if (older.logEndOffset > newer.logStartOffset) return undefined
-  // Retention has left the two no offset in common.
+  // Retention has left the two copies no offset in common, so only their timestamps can be
+  // compared.
   const [first, later] = [older.findBatch(0n), newer.findBatch(newer.logStartOffset)]
   return first !== undefined && later !== undefined && first.timestamp > later.timestamp
     ? `one began at offset 0 after the other had reached offset ${newer.logStartOffset}`
     : undefined
 }
 
-/** The ids of the topics that a copy creates from an offset on. */
+/** Yields the ids of the topics that a copy's records create from an offset on. */
 export function* topicsCreated(copy: MetadataCopy, offset: bigint): Generator<string, void, void> {
   for (const batch of copy.batchesFrom(offset)) {
     for (const { value } of batch.isControl ? [] : batch.records()) {

@@ -1,3 +1,7 @@
+/**
+ * Groups the log directories that a command names into nodes. A node is one broker or controller,
+ * which may have several log directories.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -5,13 +9,19 @@ import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { type FileSystem, isLivePartitionFolder } from '../../storage/index.ts'
 import type { DataRootPath, PartitionPath, ResolvedPath } from './resolve-path.ts'
 
-/** The log directories of one node, as far as they were named. */
+/**
+ * The log directories of one node that the user has named, and the layout that the node's metadata
+ * gives them.
+ */
 export interface NodePaths {
   readonly roots: readonly DataRootPath[]
   readonly node: NodeLayout
 }
 
-/** Throws InvalidArgumentError for a partition directory or a file. */
+/**
+ * Returns a path as a log directory. Throws InvalidArgumentError for a partition directory or a
+ * file.
+ */
 export function needDataRoot(found: ResolvedPath): DataRootPath {
   if (found.kind === 'data-root') return found
   throw new InvalidArgumentError(`${found.shown} is not a log directory`, {
@@ -20,7 +30,10 @@ export function needDataRoot(found: ResolvedPath): DataRootPath {
   })
 }
 
-/** The log directories of one node. Throws InvalidArgumentError for other paths, and for directories of several nodes. */
+/**
+ * Returns the one node to which all the paths belong. Throws InvalidArgumentError if a path is not
+ * a log directory, or if the directories are of several nodes.
+ */
 export function nodeOf(named: readonly ResolvedPath[], fs: FileSystem): NodePaths {
   const roots = named.map(needDataRoot)
   const [first, second] = groupByNode(roots, fs)
@@ -33,7 +46,11 @@ export function nodeOf(named: readonly ResolvedPath[], fs: FileSystem): NodePath
   })
 }
 
-/** Sorts log directories into nodes. Those of one node have its ids, and none of them is a copy of another. */
+/**
+ * Groups log directories by node. Two directories are of one node if the ids in their
+ * `meta.properties` allow it and they have no partition in common, which would make one a copy of
+ * the other.
+ */
 export function groupByNode(roots: readonly DataRootPath[], fs: FileSystem): readonly NodePaths[] {
   const groups: DataRootPath[][] = []
   const fitTogether = (a: DataRootPath, b: DataRootPath): boolean => {
@@ -53,7 +70,10 @@ export function groupByNode(roots: readonly DataRootPath[], fs: FileSystem): rea
   })
 }
 
-/** The partitions that a broker serves, without those that are being deleted, in the order of topics and numbers. */
+/**
+ * Returns the partitions that a broker would serve, without those that are being deleted, sorted by
+ * topic and partition number.
+ */
 export function livePartitions({ roots }: Pick<NodePaths, 'roots'>): readonly PartitionPath[] {
   return roots
     .flatMap(({ partitions }) => partitions)

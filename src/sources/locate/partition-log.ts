@@ -1,3 +1,7 @@
+/**
+ * Opens a partition as a read-only `Log`, for commands that summarize its offsets, epochs or
+ * producers.
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import { Log } from '../../storage/index.ts'
 import { rootStateOf, type PartitionPath } from './resolve-path.ts'
@@ -6,13 +10,14 @@ import { onListing } from './live-partition.ts'
 import { storedStartOf } from './log-start.ts'
 
 interface InspectOptions {
-  /** See `LogOptions`. Here it is true by default. */
+  /** Passed on to `LogOptions`, which describes it. Here the default is true. */
   readonly usesUntrimmedIndexes?: boolean
 }
 
 /**
- * Opens a partition read-only, with the log start and the high watermark of its log directory, and with all producers, however
- * old. With tiered storage the log start may lie below the first segment. Close it.
+ * Opens a partition read-only, with the log start offset and the high watermark from the
+ * checkpoints of its log directory, and without expiring any producer. With tiered storage, the log
+ * start may be below the first segment. The caller must close the log.
  */
 export function openToInspect(
   partition: PartitionPath,
@@ -27,7 +32,8 @@ export function openToInspect(
     logStartOffset: storedStartOf(partition, state) ?? partition.origin.remotePart?.logStartOffset,
     isTiered: remoteOffsetsOf(partition.node, partition.dir) !== undefined,
     highWatermark: 'manual',
-    // Expiry depends on the clock, and would drop every producer of a log that is a day old.
+    // The clock is stopped, because expiry by the real time would drop every producer of a log that
+    // is a day old.
     now: () => 0n,
   })
   log.updateHighWatermark(state?.highWatermark ?? log.logEndOffset)
@@ -35,8 +41,9 @@ export function openToInspect(
 }
 
 /**
- * {@link openToInspect}, closed again when `work` is done. If the work meets damage in a segment that was not closed, it is repeated
- * on a log that ends there, as it will after recovery. It is also repeated if a broker changes the files.
+ * Opens a partition with {@link openToInspect}, runs `work` on it and closes it. If the work meets
+ * damage in a segment that was not closed, it is repeated on a log that ends before the damage, as
+ * it will after recovery. It is also repeated if a broker changes the files.
  */
 export function inspectLog<T>(
   partition: PartitionPath,

@@ -1,3 +1,8 @@
+/**
+ * Words the note on skipped entries, which are files and directories that look like logs but that a
+ * command does not read (sources/locate/passed-over.ts). The note proposes a command line that does
+ * read them.
+ */
 import { basename, dirname, join, sep } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
@@ -8,13 +13,16 @@ import { mountsOf } from './source-mounts.ts'
 import { findPassedOver, isTakenByName, type PassedOver } from './passed-over.ts'
 import { type PartitionPath, shownOn } from './resolve-path.ts'
 
-/** A longer command is of no use on a screen. */
+/** The maximum number of paths in a proposed command. A longer command is useless on a screen. */
 const MAX_WORDS = 50
 
 /** The command that a note proposes. */
 export type TakingCommand = 'read' | 'verify'
 
-/** One note on all that is passed over, with the commands that take it; none if there is nothing. */
+/**
+ * Words a single note on all skipped entries, with the commands that would read them. Returns none
+ * if `found` is empty.
+ */
 export function passedOverNotes(
   fs: FileSystem,
   found: readonly PassedOver[],
@@ -61,13 +69,16 @@ export function passedOverNotes(
   return clauses.length === 0 ? [] : [clauses.join('; ')]
 }
 
-/** The note on one partition, for a caller without a source. */
+/**
+ * Searches one partition directory for skipped entries and words the note on them, for a caller
+ * that has no `Source`.
+ */
 export function notesOnPartition(partition: PartitionPath): string[] {
   const { fs } = partition
   return passedOverNotes(fs, findPassedOver({ fs, paths: [], named: [partition] }, [partition]))
 }
 
-/** The command that takes files and directories, in quotes. */
+/** Words the command line that reads or verifies the skipped entries, in double quotes. */
 export function takingCommand(
   fs: FileSystem,
   found: readonly PassedOver[],
@@ -78,7 +89,10 @@ export function takingCommand(
   return `"kafkats ${[name, ...wordsOf(fs, found).slice(0, MAX_WORDS), ...flags].join(' ')}"`
 }
 
-/** A pattern stands for the segments of a directory on the disk, if it matches no other entry. */
+/**
+ * Returns the shell words that name the entries. Several segments in a directory on the disk become
+ * one pattern, such as `*.log.gz`, if it matches no other entry.
+ */
 function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
   const groups = Map.groupBy(found, ({ path, kind }) =>
     kind === 'segment' ? join(dirname(path), `*${endingOf(path)}`) : path,
@@ -97,7 +111,7 @@ function wordsOf(fs: FileSystem, found: readonly PassedOver[]): string[] {
   })
 }
 
-/** Such as `.log.gz`. */
+/** Returns a file's name from its first dot on, such as `.log.gz`. */
 function endingOf(path: string): string {
   return basename(path).replace(/^[^.]*/, '')
 }

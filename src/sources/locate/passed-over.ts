@@ -1,4 +1,9 @@
-/** The one place that finds what looks like a log in a named directory, and is not read with it. */
+/**
+ * Finds the skipped entries of a command: the files and directories inside the named directories
+ * that look like logs, but are not read with them. Examples are a gzipped or renamed segment, an
+ * archive, and a partition directory one level too deep. The user is told about them, so that their
+ * records are not missed silently. No other code makes this search.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import {
@@ -22,31 +27,42 @@ import { findLikeness, isNamedLikeSegment, type Likeness } from './log-likeness.
 import { type DataRootPath, follow, type PartitionPath, type ResolvedPath } from './resolve-path.ts'
 import { isCopyOfSegment } from './segment-copies.ts'
 
-/** A file or a directory that is not read. */
+/** A file or directory that may contain records, and that the command does not read. */
 export interface PassedOver {
-  /** From the named directory on, as the user would write it. */
+  /** The path as the user would write it, starting with the named directory. */
   readonly path: string
+  /**
+   * `logs` is a directory with segments or partitions, and `unreadable` is an entry that could not
+   * be examined. The other kinds are files.
+   */
   readonly kind: 'logs' | 'unreadable' | Likeness['kind']
-  /** The program that unpacks a `packed` file. */
+  /** The program that decompresses a `packed` file. */
   readonly packer?: string | undefined
-  /** The partition whose directory has the file. */
+  /**
+   * The partition in whose directory the file lies. Undefined for an entry outside partition
+   * directories.
+   */
   readonly around?: PartitionPath | undefined
-  /** The offset of the first batch that was found in a `segment`. */
+  /** The base offset of the first batch that was found in a `segment`. */
   readonly firstOffset?: bigint | undefined
 }
 
-/** Whether a command reads it once it is named. */
+/** Whether a command could read the entry if the user named it directly. */
 export function isTakenByName({ kind }: PassedOver): boolean {
   return kind === 'logs' || kind === 'segment' || kind === 'archive'
 }
 
-/** Below each entry of a named directory, the search ends after so many names. Over a network each takes a request. */
+/**
+ * The maximum number of names that are examined below each entry of a named directory. The limit is
+ * lower over a network, where each name takes a request.
+ */
 const MAX_NAMES = { disk: 2000, network: 100 }
 const REMOTE_INDEX_CACHE_NAME = 'remote-log-index-cache'
 
 /**
- * What the paths of a command hold and do not stand for.
- * @param partitions those of them that the command takes as a whole
+ * Returns the entries inside the paths of a command that look like logs, and that the resolved
+ * paths in `named` do not cover.
+ * @param partitions the partitions among them that the command reads as a whole
  */
 export function findPassedOver(
   {
@@ -74,11 +90,15 @@ export function findPassedOver(
   return mounts?.withoutFailure(look) ?? look()
 }
 
-/** Searches the directories of one command. A healthy partition or log directory takes no call of the file system. */
+/**
+ * Collects the skipped entries of one command. Searching a healthy partition directory or log
+ * directory takes no call of the file system, because it uses the names that were listed when the
+ * path was resolved.
+ */
 export class PassedOverSearch {
   readonly #fs: FileSystem
   readonly #taken: ReadonlySet<string>
-  /** The directories above what is taken. */
+  /** The ancestor directories of the paths in `#taken`. */
   readonly #above = new Set<string>()
   readonly #found = new Map<string, PassedOver>()
   #names = 0
@@ -94,7 +114,10 @@ export class PassedOverSearch {
     return [...this.#found.values()]
   }
 
-  /** Searches what the resolving of a log directory or a partition has passed over. */
+  /**
+   * Searches the entries of a log directory or partition directory that were not recognized as
+   * partitions or segments when it was resolved.
+   */
   addResolved(found: DataRootPath | PartitionPath): void {
     const { dir, shown } = found
     for (const link of mountsOf(this.#fs)?.links ?? []) {
@@ -106,18 +129,21 @@ export class PassedOverSearch {
     const names = found.otherNames.filter((name) => !isSideFile(name))
     if (names.length === 0) return
     if (found.kind === 'data-root') this.addEntries(shown, names)
-    // A volume such as broker-1 is named like a partition.
+    // A volume such as `broker-1` is named like a partition, but is a log directory.
     else if (!found.hasLog && !this.#taken.has(dir) && isDataRoot(this.#fs, dir))
       this.addFolder(shown)
     else this.#search(shown, names, 0, found)
   }
 
-  /** Searches some entries of a directory that is no partition. */
+  /** Searches the given entries of a directory that is not a partition directory. */
   addEntries(dir: string, names: readonly string[]): void {
     this.#search(dir, names, 0)
   }
 
-  /** Searches a named directory or archive if it stands for directories below it, as the parent of a cluster's log directories does. */
+  /**
+   * Searches a named directory or archive if the command reads only directories below it, as with
+   * the parent of a cluster's log directories.
+   */
   addContainer(dir: string): void {
     const path = resolve(dir)
     if (this.#above.has(path) && !this.#taken.has(path) && isFolder(this.#fs, path))
@@ -144,7 +170,8 @@ export class PassedOverSearch {
       const path = join(dir, name)
       if (isSideFile(name) || this.#isTaken(path)) continue
       const found = bestEffort(() => follow(fs, path))
-      // A link to a disk that is not mounted leads nowhere, unlike an entry that a broker has just deleted.
+      // A dangling link may lead to a disk that is not mounted, and is reported. An entry that a
+      // broker has just deleted is not.
       if (
         found === undefined &&
         isLivePartitionFolder(name) &&
@@ -153,7 +180,8 @@ export class PassedOverSearch {
         this.#add(path, 'unreadable')
       if (found === undefined || this.#taken.has(found.absolute)) continue
       if (found.isFile) this.#addFile(path, found.absolute, around)
-      // A link is followed once, because it may lead to a directory above it.
+      // Links are followed only at the top level, because a link may lead to a directory above it
+      // and form a cycle.
       else if (depth <= MAX_DEPTH && (depth === 0 || fs.stat(path)?.isSymbolicLink !== true))
         this.addFolder(path, depth + 1)
     }
@@ -182,7 +210,10 @@ export class PassedOverSearch {
     return this.#taken.has(resolve(path)) || mountsOf(this.#fs)?.isMounted(path) === true
   }
 
-  /** Whether a command takes a directory as a partition, as a directory of partitions, or as tiered storage. */
+  /**
+   * Whether a command would accept a directory as a partition, as a directory of partitions, or as
+   * tiered storage.
+   */
   #holdsLogs(dir: string, names: readonly string[]): boolean {
     const fs = this.#fs
     const holdsSegments = (folder: string, all: readonly string[] = []): boolean =>
@@ -201,7 +232,11 @@ export class PassedOverSearch {
   }
 }
 
-/** What Kafka or kafkats keeps beside the logs. A lock file must not be opened, because closing it releases the locks of this process. */
+/**
+ * Whether a name is that of a file which Kafka or kafkats keeps beside the logs, and which is
+ * therefore not examined. A lock file in particular must not be opened, because closing it releases
+ * the locks of this process.
+ */
 function isSideFile(name: string): boolean {
   return (
     (parseFileName(name) !== undefined && !isLogName(name)) ||

@@ -1,3 +1,7 @@
+/**
+ * Helps to read the backup of a repair as a log. A backup is the directory `kafkats-cut-TIME`, in
+ * which a repair keeps the bytes that it removes (sources/locate/backup-manifests.ts).
+ */
 import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -14,26 +18,38 @@ interface Place {
   readonly dir: string
 }
 
-/** The backup of a repair has only the files that the repair changed, so what it lacks is still in its partition. */
+/**
+ * Whether a directory is the backup of a repair. A backup has only the files that the repair
+ * changed, so the offsets that it lacks are not lost, but still in its partition.
+ */
 export function isRepairBackup({ fs, dir }: Place): boolean {
   return fs.exists(join(dir, BACKUP_MANIFEST_NAME))
 }
 
-/** The name that a file of a repair's backup had in its partition. The end of a truncated file is kept as `NAME.from-POSITION`. */
+/**
+ * Returns the name that a file of a backup had in its partition. The removed end of a truncated
+ * file is kept as `NAME.from-POSITION`.
+ */
 export function originalNameOf(name: string): string {
   return name.replace(/\.from-\d+$/, '')
 }
 
-/** The name of the file with the end of a truncated segment; undefined unless the directory is a repair's backup that has one. */
+/**
+ * Returns the name of the file that has the removed end of a truncated segment. Returns undefined
+ * unless the directory is a backup with such a file.
+ */
 export function findCutSegment({ fs, dir }: Place): string | undefined {
-  // Whoever resolves the path reports that it cannot be read.
+  // A failed listing is ignored here, and is reported when the path is resolved.
   const names = bestEffort(() => (isRepairBackup({ fs, dir }) ? fs.list(dir) : [])) ?? []
   return names.find(
     (name) => !name.endsWith(LOG_SUFFIX) && originalNameOf(name).endsWith(LOG_SUFFIX),
   )
 }
 
-/** What to do first about damage in a partition whose last repair, or its undoing, has not ended. */
+/**
+ * Words the hint for damage in a partition whose last repair, or the undoing of that repair, was
+ * interrupted. Returns undefined if it was not interrupted.
+ */
 export function interruptionHint({
   fs,
   dir,

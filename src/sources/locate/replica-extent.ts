@@ -1,6 +1,7 @@
 /**
- * Replicas are ranked by where their logs end. If a last segment was not closed, it is read
- * completely, so that a damaged replica is ranked lower.
+ * Finds where the log of a replica starts and ends, which is the basis for ranking replicas
+ * (sources/locate/replicas.ts). If the last segment was not closed, it is read completely, so that
+ * a damaged replica is ranked lower.
  */
 import { join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -22,33 +23,43 @@ import { type PartitionPath, rootStateOf } from './resolve-path.ts'
 import { endOfSegmentAt, type SegmentEndOptions } from '../scan/segment-end.ts'
 import { onListing } from './live-partition.ts'
 
-/** How far the log of a replica reaches. */
+/** The offsets, the size and the last batch of a replica's log. */
 export interface ReplicaExtent {
-  /** The first offset that can be read here. */
+  /** The first offset that can be read from this replica. */
   readonly logStartOffset: bigint
   /** The base offset of the first segment. */
   readonly firstBase: bigint
   /** The offset after the last intact batch, or the base offset of a later segment. */
   readonly logEndOffset: bigint
-  /** Above `logEndOffset` if the checkpoints show that the log was once longer. */
+  /**
+   * The log end offset before any loss. It is above `logEndOffset` if the checkpoints show that the
+   * log was once longer.
+   */
   readonly formerEndOffset: bigint
-  /** From the checkpoint; 0 without one. */
+  /** The checkpointed high watermark, or 0 if there is none. */
   readonly highWatermark: bigint
-  /** The leader epoch of the last batch; -1 without one. */
+  /** The leader epoch of the last batch, or -1 if there is no batch. */
   readonly lastEpoch: number
-  /** The greatest timestamp of the last intact batch; -1 without one. */
+  /** The largest timestamp of the last intact batch, or -1 if there is no such batch. */
   readonly lastTimestamp: bigint
   readonly bytes: number
-  /** What the last batches are like. A doubtful last offset counts as torn. Damage further up is not looked for. */
+  /**
+   * The condition of the last batches. A last batch with a doubtful offset counts as `torn`. Damage
+   * earlier in the log is not searched for.
+   */
   readonly end: 'clean' | 'torn' | 'damaged'
 }
 
 interface Tail {
-  /** `gap` counts the offsets that are missing before the batch. */
+  /**
+   * The last intact batch, if there is one. `gap` is the number of offsets that are missing
+   * directly before it.
+   */
   readonly last: { epoch: number; nextOffset: bigint; timestamp: bigint; gap: bigint } | undefined
   readonly end: ReplicaExtent['end']
 }
 
+/** The extent of a replica that has no segment or cannot be read. */
 export const NO_EXTENT: ReplicaExtent = {
   logStartOffset: 0n,
   firstBase: 0n,
@@ -64,8 +75,10 @@ export const NO_EXTENT: ReplicaExtent = {
 type Depth = LogWalkOptions['read']
 
 /**
- * Reads the last batches of a replica. A log that is gone counts as empty and damaged. A failed read is thrown.
- * @param read `headers` checks no checksum, and reads only the end of a segment that is not closed
+ * Reads the last batches of a replica. A log that is gone counts as empty and damaged. A failed
+ * read is thrown.
+ * @param read with `headers`, no checksum is verified, and only the end of an unclosed segment is
+ * read
  */
 export function extentOf(partition: PartitionPath, read: Depth = 'checked'): ReplicaExtent {
   const extent = ifIntact(() =>
@@ -83,16 +96,18 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
   const { fs, dir } = context
   const bases = segmentBases(fs, dir)
   if (bases.length === 0) return NO_EXTENT
-  // The metadata log is in no checkpoint.
+  // The checkpoints have no entry for the metadata log.
   const state = partition.name === METADATA_FOLDER ? undefined : rootStateOf(partition, 'last-read')
   const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
   const { last, end } = withoutFalseGap(tailOf(context, bases, read), known)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
   const missing = known > logEndOffset ? new MissingOffsets(partition) : undefined
   const formerEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
-  // The checkpoint also lists epochs without records, so it counts only for offsets that the log is known to have had.
+  // The leader epoch checkpoint also lists epochs without records, so it is used only for offsets
+  // that the log is known to have had.
   const epochs = formerEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
-  // A log that was only cut ranks by its first lost offset, because a replica of that epoch may have more of its records.
+  // A log that has only lost its end gets the epoch that began at its first lost offset, if one
+  // did, because another replica of that epoch may have more of its records.
   const isCut = last !== undefined && end !== 'damaged'
   const listed = isCut
     ? epochs.findLast(({ startOffset }) => startOffset === last.nextOffset)
@@ -111,15 +126,17 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
 }
 
 /**
- * No later batch contradicts a false base offset of the last one. Only a follower that copies a compacted log has a real gap there,
- * and it is behind anyway, so a gap counts only if the checkpoints or a later segment reach as far.
+ * Corrects a last batch whose base offset may be damaged, which no later batch could reveal. A real
+ * gap before the last batch occurs only on a follower that copies a compacted log, and that
+ * follower is behind anyway. A gap is therefore accepted only if the checkpoints or a later segment
+ * reach as far.
  */
 function withoutFalseGap({ last, end }: Tail, knownEnd: bigint): Tail {
   if (last === undefined || last.gap === 0n || last.nextOffset <= knownEnd) return { last, end }
   return { last: { ...last, nextOffset: last.nextOffset - last.gap }, end: 'torn' }
 }
 
-/** Goes back segment by segment until one has an intact batch. */
+/** Searches backwards, segment by segment, for the last intact batch. */
 function tailOf(context: SegmentContext, bases: readonly bigint[], read: Depth): Tail {
   let end: Tail['end'] = 'clean'
   for (const base of bases.toReversed()) {
@@ -130,7 +147,10 @@ function tailOf(context: SegmentContext, bases: readonly bigint[], read: Depth):
   return { last: undefined, end }
 }
 
-/** A batch with false offsets does not count, and a false leader epoch is corrected. */
+/**
+ * Finds the last intact batch of one segment. A batch with wrong offsets is ignored, and a wrong
+ * leader epoch is corrected.
+ */
 function tailOfSegment(context: SegmentContext, segment: bigint, options: SegmentEndOptions): Tail {
   return closeAfter(HeaderCheck.ofPartition(context.fs, context.dir), (headers) => {
     let last: Tail['last']

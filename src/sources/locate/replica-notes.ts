@@ -1,3 +1,7 @@
+/**
+ * Words the notes that a command prints when it reads the log directories of a cluster and takes
+ * only the best replica of each partition (sources/locate/replicas.ts).
+ */
 import { dirname } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
@@ -9,7 +13,7 @@ import type { PartitionPath, ResolvedPath } from './resolve-path.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { repairCommand } from '../hints.ts'
 
-/** Says which replicas were chosen, and what the choice leaves out. */
+/** Words the notes on which replicas were chosen, and on the records that the choice leaves out. */
 export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
   const among = (fits: (each: Replica, best: Replica) => boolean): Replica[] =>
     all.flatMap(({ replicas, best }) =>
@@ -77,7 +81,10 @@ export function choiceNotes(all: readonly PartitionReplicas[], node: ClusterLayo
   ]
 }
 
-/** Only the sizes of the replicas show an erasure that some of them have missed. */
+/**
+ * Warns that records which `kafkats erase` removed on only some nodes may be visible again. Only
+ * the sizes of the replicas show that some of them have missed an erasure.
+ */
 function erasureNotes(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
   const stale: Replica[] = []
   const smaller: Replica[] = []
@@ -142,6 +149,10 @@ function chosenNote(all: readonly PartitionReplicas[]): string[] {
     : [`the best replica of each partition is taken: ${parts.join('; ')}`]
 }
 
+/**
+ * Words the note on the brokers that have replicas of these partitions, but whose log directories
+ * were not named.
+ */
 function unnamedNote(all: readonly PartitionReplicas[], node: ClusterLayout): string[] {
   const assigned = all.flatMap(
     ({ topic, partition }) => node.topic(topic)?.partitions.get(partition)?.replicas ?? [],
@@ -156,7 +167,12 @@ function noteOn(replicas: readonly Replica[], text: (names: string) => string): 
   return replicas.length === 0 ? [] : [text(namesText(replicas.map(({ path }) => path.shown)))]
 }
 
-/** How the other replicas help if the chosen one is damaged; undefined if there are none. */
+/**
+ * Words a hint on how the other replicas can help if the chosen one is damaged. Returns undefined
+ * if there are no others.
+ * @param isOnDisk whether the replicas can be repaired, which is impossible in a bucket or an
+ * archive
+ */
 export function otherReplicasHint(
   { replicas }: PartitionReplicas,
   isOnDisk: boolean,
@@ -170,7 +186,10 @@ export function otherReplicasHint(
   return `"${repairCommand('recover', best.path.shown, ...from)}" repairs it; ${instead}`
 }
 
-/** Says which logs are replicas of one partition, and are all taken because at least one is named by its own path. */
+/**
+ * Words a note on the partitions of which several replicas are read, because the user has named at
+ * least one of them by its own path.
+ */
 export function namedReplicaNotes(
   logs: readonly { readonly partition: PartitionPath }[],
   named: readonly ResolvedPath[],
@@ -190,7 +209,10 @@ export function namedReplicaNotes(
   ]
 }
 
-/** Says which partitions come more than once, from log directories among which no replica is chosen. */
+/**
+ * Words a note on the partitions that are read more than once, because they are in log directories
+ * among which no replica is chosen.
+ */
 export function repeatNotes(partitions: readonly PartitionPath[]): string[] {
   const names = [...Map.groupBy(partitions, ({ name }) => name)]
     .filter(([, same]) => same.length > 1)

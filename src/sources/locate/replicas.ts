@@ -1,3 +1,8 @@
+/**
+ * Ranks the replicas of each partition when a command is given the log directories of several nodes
+ * of a cluster. The command reads only the best replica, which in general has the highest leader
+ * epoch and then the highest log end offset.
+ */
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { segmentBases, topicIdIn, type TopicPartition } from '../../storage/index.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -12,47 +17,65 @@ import type { PartitionPath } from './resolve-path.ts'
 import { onListing } from './live-partition.ts'
 import { type Omission, readOrOmit } from '../omission.ts'
 
-/** A partition directory of a node. */
+/** A partition directory and the broker that it belongs to. */
 export interface PlacedPartition {
   readonly path: PartitionPath
-  /** Undefined if the node's `meta.properties` cannot be read. */
+  /** The node id, or undefined if the node's `meta.properties` cannot be read. */
   readonly brokerId: number | undefined
 }
 
 export interface Replica extends PlacedPartition, ReplicaExtent {
   readonly topicId: string | undefined
-  /** It is left from another topic of the same name, and is never chosen. */
+  /**
+   * Whether the replica is a leftover of another topic with the same name. Such a replica is never
+   * chosen.
+   */
   readonly isOfOtherTopic: boolean
-  /** Whether it is in the ISR. That is unknown without metadata, and if the metadata is older than a replica. */
+  /**
+   * Whether the replica is in the ISR. That is `unknown` without metadata, and if the metadata is
+   * older than any replica.
+   */
   readonly isr: IsrMembership
-  /** Above `logStartOffset` if other replicas show that it has missed a deletion. */
+  /**
+   * The offset from which the replica is read. It is above `logStartOffset` if other replicas show
+   * that this one has missed a deletion of records.
+   */
   readonly keptStartOffset: bigint
-  /** It would be the best, but lacks offsets before its last segment. */
+  /** Set if the replica would be the best one, but lacks offsets before its last segment. */
   readonly isPassedOver?: true
-  /** The failed read that has hidden its extent. The replica is ranked as empty, although it may have the most records. */
+  /**
+   * The failed read that kept the replica's extent from being determined, as an omission
+   * (sources/omission.ts). The replica is ranked as empty, although it may have the most records.
+   */
   readonly omission?: Omission | undefined
 }
 
 export interface PartitionReplicas extends TopicPartition {
-  /** `topic-partition` */
+  /** The name in the form `topic-partition`. */
   readonly name: string
-  /** Ranked, with the best first. */
+  /** All replicas, ranked with the best one first. */
   readonly replicas: readonly Replica[]
-  /** The one that is read; undefined if all are of another topic. */
+  /**
+   * The replica that is read. Undefined if all replicas belong to another topic with the same name.
+   */
   readonly best: Replica | undefined
 }
 
 type Found = Omit<Replica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
 
-/** What is compared, in order. The greater value wins. */
+/** The values by which candidates are compared, in order of priority. The greater value wins. */
 type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
 
-/** The epoch goes before the log end because a leader that was cut off may have the longest log (KIP-966). */
+/**
+ * The criteria that concern the end of the log. The epoch is compared before the log end offset,
+ * because a leader that was cut off may have the longest log (KIP-966).
+ */
 const END_CRITERIA: Criteria<Replica> = [
   (each) => !each.isOfOtherTopic,
   (each) => each.lastEpoch,
   (each) => each.logEndOffset,
-  // If only a damaged replica had the last records, reading it reports their loss.
+  // If only a damaged replica had the last records, that replica wins, so that reading it reports
+  // their loss.
   (each) => each.end === 'damaged' && each.formerEndOffset > each.logEndOffset,
   (each) => each.end !== 'damaged',
   (each) => each.end === 'clean',
@@ -60,7 +83,7 @@ const END_CRITERIA: Criteria<Replica> = [
 
 /**
  * Ranks the replicas of each partition of one topic.
- * @param known the topic of that name in the metadata log
+ * @param known the topic of that name in the metadata log, or undefined if it has none
  */
 export function rankReplicas(
   placed: readonly PlacedPartition[],
@@ -84,7 +107,8 @@ export function rankReplicas(
       const current = own.filter((each) => !each.isOfOtherTopic)
       const isrOf = isrMembership(states?.get(number), current)
       const logs = own.map((each) => ({ ...each, isr: isrOf(each.brokerId) }))
-      // Each node cuts the start of its metadata log by itself.
+      // Each node trims its metadata log independently, so the start of one copy says nothing about
+      // another.
       const peers = logs.filter(
         (each) => !each.isOfOtherTopic && each.path.topic !== METADATA_TOPIC,
       )
@@ -99,13 +123,17 @@ export function rankReplicas(
     .sort(byTopicAndNumber)
 }
 
-/** The ends go before the ISR, because a replica that is in sync may have lost records that another still has. */
+/**
+ * Sorts the replicas of one partition, best first. The log ends are compared before ISR membership,
+ * because an in-sync replica may have lost records that another still has.
+ */
 function inOrder(replicas: readonly Replica[]): readonly Replica[] {
   const inSync = replicas.filter(({ isr }) => isr === 'in')
   const all = ranked(replicas, [
     ...END_CRITERIA,
     (each) => -each.keptStartOffset,
-    // A replica outside the ISR may have missed an erasure, unless it is the equal of one inside.
+    // A replica outside the ISR may have missed a `kafkats erase`, unless it has the same end and
+    // size as one in the ISR.
     (each) => inSync.some((other) => areLevel(each, other) && each.bytes === other.bytes),
     (each) => each.logStartOffset,
     // A replica that has lost a segment in the middle is smaller.
@@ -134,10 +162,13 @@ export function areLevel(a: Replica, b: Replica): boolean {
   )
 }
 
-/** A proven loss always counts. A gap of unknown cause and a segment that is cut short count if a rival is larger. */
+/**
+ * Whether a replica lacks offsets before its end. A proven loss always counts. A gap of unknown
+ * cause, or a closed segment that is incomplete, counts only if one of the `rivals` is larger.
+ */
 export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[]): boolean {
   const { fs, dir } = path
-  // The search would fetch the end of every segment in tiered storage.
+  // A tiered replica is not checked, because that would fetch the end of every remote segment.
   if (path.origin.remotePart !== undefined) return false
   const absent = onListing(path, (listed) => new MissingOffsets(listed).within()).filter(
     ({ where }) => where !== 'end',
@@ -148,12 +179,19 @@ export function lacksOffsets({ path, bytes }: Replica, rivals: readonly Replica[
   return absent.length > 0 || closed.some((base) => segmentEndOf(fs, dir, base)?.isClean !== true)
 }
 
-/** The path of a replica for those who read it as the partition, without the records whose deletion it has missed. */
+/**
+ * Returns the path through which a chosen replica is read. It hides the records whose deletion the
+ * replica has missed.
+ */
 export function takenPath({ path, logStartOffset, keptStartOffset }: Replica): PartitionPath {
   return keptStartOffset > logStartOffset ? { ...path, keptStartOffset } : path
 }
 
-/** If the metadata log does not decide, the topic that was written last counts, or else the one that more brokers have. */
+/**
+ * Returns the id of the current topic among replicas with the same topic name. If no replica has
+ * the id from the metadata log, the topic that was written last wins, or else the one that more
+ * brokers have.
+ */
 function currentTopicId(found: readonly Found[], knownId: string | undefined): string | undefined {
   const byId = Map.groupBy(
     found.filter(({ topicId }) => topicId !== undefined),
@@ -173,7 +211,7 @@ function currentTopicId(found: readonly Found[], knownId: string | undefined): s
   ])[0]?.id
 }
 
-/** Puts the best first. Equal ones keep their order. */
+/** Sorts by the criteria, with the best first. Equal elements keep their order. */
 export function ranked<T>(all: readonly T[], criteria: Criteria<T>): T[] {
   return all.toSorted((a, b) => {
     const deciding = criteria.find((valueOf) => valueOf(a) !== valueOf(b))

@@ -1,3 +1,8 @@
+/**
+ * Decides what a path on the command line is: a file, a partition directory or a log directory. It
+ * defines the types for these three, with which all commands work. Each has an absolute path for
+ * opening it, and a `displayPath` for messages.
+ */
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
@@ -36,7 +41,7 @@ import { type LogPlace, logPlace } from './log-place.ts'
 import { refuseRedpanda, refuseVolume } from './below.ts'
 import { logNamesIn, unlisted } from '../scan/partition-listing.ts'
 
-/** Nothing exists at the path in `file`. */
+/** Thrown if nothing exists at the path in `file`. */
 export class MissingPathError extends NotAPartitionError {
   override readonly name = 'NotAPartitionError'
 }
@@ -44,43 +49,59 @@ export class MissingPathError extends NotAPartitionError {
 /** A partition directory. */
 export interface PartitionPath extends LogPlace {
   readonly kind: 'partition'
-  /** Absolute. */
+  /** The absolute path of the directory. */
   readonly dir: string
-  /** As it was given, or reached from what was given. */
+  /** The path for messages: as the user gave it, or continued from the path that the user gave. */
   readonly shown: string
-  /** Name of the directory, `topic-partition` unless it was renamed. */
+  /** The name of the directory, which is `topic-partition` unless it was renamed. */
   readonly name: string
   readonly topic: string
-  /** -1 if the directory is not named like a partition. */
+  /** The partition number, or -1 if the directory is not named like a partition. */
   readonly partition: number
-  /** The log directory that the directory is in; undefined for a directory outside of any log directory. */
+  /**
+   * The absolute path of the log directory that contains the partition. Undefined for a directory
+   * outside any log directory.
+   */
   readonly root: string | undefined
-  /** What the metadata log says of that log directory; undefined like `root`. */
+  /**
+   * The layout of that log directory, which gives access to its metadata log and checkpoints.
+   * Undefined if `logDir` is.
+   */
   readonly node: NodeLayout | undefined
-  /** It holds a `.log` file, or may hold one, or was just moved or deleted. A broker creates an empty log in a directory without one. */
+  /**
+   * Whether the directory has a `.log` file. It is also true if the directory cannot be listed, or
+   * was just moved or deleted. A broker creates an empty log in a directory without one.
+   */
   readonly hasLog: boolean
-  /** Its files with batches when it was first listed. Readers list it again. */
+  /**
+   * The names of the files with batches when the directory was first listed. Readers list it again.
+   */
   readonly logNames: readonly string[]
-  /** The entries that it then had beside the files of its segments. See `passed-over.ts`. */
+  /**
+   * The entries of that first listing other than the files of segments. They are searched for
+   * skipped logs (sources/locate/passed-over.ts).
+   */
   readonly otherNames: readonly string[]
-  /** All paths of the command. A broker may move the partition into another log directory among them. */
+  /**
+   * All paths that the command was given. A broker may move the partition to another log directory
+   * among them.
+   */
   readonly namedPaths: readonly string[]
-  /** Why the directory cannot be listed, such as EACCES or EIO; undefined if it can. */
+  /** The error from listing the directory, such as EACCES or EIO. Undefined if it can be listed. */
   readonly denial: StorageIoError | undefined
   /** @internal See {@link withTopicId}. */
   readonly topicId?: string | undefined
 }
 
-/** A file, of a partition directory or of a log directory. Its name may be any. */
+/** A file in a partition directory or a log directory. It may have any name. */
 export interface FilePath {
   readonly kind: 'file'
-  /** Absolute. */
+  /** The absolute path of the file. */
   readonly path: string
-  /** As it was given. */
+  /** The path as the user gave it, for messages. */
   readonly shown: string
-  /** Name of the file. */
   readonly name: string
-  /** The directory it is in. */
+  /** The directory that contains the file, treated as a partition. */
   readonly partition: PartitionPath
 }
 
@@ -89,11 +110,19 @@ export interface DataRootPath {
   readonly kind: 'data-root'
   readonly dir: string
   readonly shown: string
-  /** Its partition directories in the order of {@link byTopicAndNumber}, links to directories among them. */
+  /**
+   * The partition directories, including links to directories, sorted by {@link byTopicAndNumber}.
+   */
   readonly partitions: readonly PartitionPath[]
-  /** Its entries that are no partition directories. See `passed-over.ts`. */
+  /**
+   * The entries that are not partition directories. They are searched for skipped logs
+   * (sources/locate/passed-over.ts).
+   */
   readonly otherNames: readonly string[]
-  /** What the metadata log says of it, as if it were the only directory that was named. */
+  /**
+   * The layout according to the metadata log, as if this were the only log directory that was
+   * named.
+   */
   readonly node: NodeLayout
 }
 
@@ -105,19 +134,24 @@ const HINT =
   'name a partition directory, such as data/orders-0, a file in it, or the directory that holds such directories'
 
 /**
- * What a path on the command line refers to; nothing is opened. This is the only place that decides it.
+ * Decides what a path on the command line refers to, without opening a log. No other code makes
+ * this decision.
  *
- * A directory with a segment is a partition, whatever its name. Otherwise a directory with the files of a log directory, or with
- * partition directories, is a log directory. Otherwise a directory with any file of a partition is a partition.
- * The name `topic-partition` alone makes a partition only inside a log directory, because volumes are named like that too.
+ * A directory with a segment is a partition, whatever its name. Otherwise a directory with the
+ * files of a log directory, or with partition directories, is a log directory. Otherwise a
+ * directory with any file of a partition is a partition. The name `topic-partition` alone makes a
+ * partition only inside a log directory, because volumes are named like that too.
  *
- * Links are followed. A link in a log directory is the partition of that name, as it is for a broker. Any other link to a
- * directory in a log directory is that directory, so that the state of the root, and its lock, count.
+ * Symbolic links are followed. A link in a log directory is the partition with the link's name, as
+ * it is for a broker. Any other link to a directory in a log directory stands for its target, so
+ * that the checkpoints and the lock of that log directory apply.
  *
- * Throws NotAPartitionError for a path that does not exist or is none of the three.
- * @param nodes shared by all paths of a command
- * @param namedPaths those paths
- * @param isOther by default all unfinished work in a directory is refused
+ * Throws NotAPartitionError for a path that does not exist or is none of the three kinds.
+ * @param nodes the cache of node layouts that all paths of a command share
+ * @param namedPaths all paths of the command
+ * @param isOther says whether an unfinished write, which a journal in the directory records,
+ * concerns only topics that the command does not read. By default, a directory with any unfinished
+ * write is refused.
  */
 export function resolvePath(
   path: string,
@@ -170,7 +204,10 @@ export function resolvePath(
   return { kind: 'data-root', dir: absolute, shown, partitions, otherNames, node }
 }
 
-/** {@link resolvePath} of the paths that are not resolved yet. Those in one log directory share what is read of it. */
+/**
+ * Applies {@link resolvePath} to the paths that are not resolved yet. Paths in the same log
+ * directory share its layout.
+ */
 export function resolveEach(
   paths: readonly (string | ResolvedPath)[],
   fs: FileSystem,
@@ -179,19 +216,28 @@ export function resolveEach(
   return paths.map((path) => (typeof path === 'string' ? resolvePath(path, fs, nodes) : path))
 }
 
-/** A path, or a sentence that names paths, as the user would write them. */
+/**
+ * Converts a path, or a sentence that contains paths, to the form that the user would write. The
+ * internal paths of buckets, archives and renamed files are replaced.
+ */
 export function shownOn(fs: FileSystem, text: string): string {
   return mountsOf(fs)?.shown(text) ?? text
 }
 
-/** The partitions of a log directory without those that are being deleted, were set aside, or are moving in. */
+/**
+ * Returns the partitions of a log directory without those whose names end in `-delete`, `-stray` or
+ * `-future`.
+ */
 export function currentPartitions({ partitions }: DataRootPath): readonly PartitionPath[] {
   return partitions.filter(({ name }) => parsePartitionFolder(name)?.suffix === undefined)
 }
 
 /**
- * What the log directory knows of a partition. A damaged checkpoint counts as missing, and the offset of an unreadable one throws.
- * @param checkpoints `last-read` does not look whether they have changed, for a summary of thousands of partitions
+ * Returns a partition's entries in the checkpoints of its log directory, or undefined outside a log
+ * directory. A damaged checkpoint counts as missing. If a checkpoint cannot be read, accessing its
+ * offset throws.
+ * @param checkpoints with `last-read`, the files are not checked for changes, which suits a summary
+ * of thousands of partitions
  */
 export function rootStateOf(
   { fs, name, root, node, keptStartOffset }: PartitionPath,
@@ -206,26 +252,35 @@ export function rootStateOf(
     : state
 }
 
-/** Bytes of the logs that a partition had when it was first listed, and that are still there. */
+/**
+ * Returns the total size in bytes of the `.log` files that a partition had when it was first
+ * listed, and that still exist.
+ */
 export function logBytesOf({ fs, dir, logNames }: PartitionPath): number {
   return logNames.reduce((sum, name) => sum + (fs.stat(pathIn(dir, name))?.size ?? 0), 0)
 }
 
-/** The small files beside the log. In a log directory they are read once. */
+/**
+ * Reads the leader epochs and the topic id of a partition. In a log directory, they are read only
+ * once.
+ */
 export function sideFilesOf({ fs, dir, node }: PartitionPath): SideFiles {
   return node?.sideFilesOf(dir) ?? readSideFiles(fs, dir)
 }
 
 /**
- * The partition of the topic that it belongs to now. Listing it fails once another topic has taken
- * that name, so that a reader never delivers records of both.
+ * Returns the partition with its present topic id recorded. Listing the result fails once another
+ * topic has taken the name, so that a reader never delivers records of both topics.
  */
 export function withTopicId(partition: PartitionPath): PartitionPath {
   if (partition.denial !== undefined || partition.origin.isOverNetwork) return partition
   return { ...partition, topicId: sideFilesOf(partition).topicId }
 }
 
-/** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */
+/**
+ * Returns the layout of the log directory that a partition directory is in, or would be created in.
+ * Returns undefined outside a log directory.
+ */
 export function nodeAround(
   fs: FileSystem,
   partitionDir: string,
@@ -235,7 +290,10 @@ export function nodeAround(
   return root === undefined ? undefined : nodes(root)
 }
 
-/** The `.log` file that a path names: its base offset. Throws NotAPartitionError for any other file. */
+/**
+ * Returns the base offset of the `.log` file that a path names. Throws NotAPartitionError for any
+ * other file.
+ */
 export function segmentOf({ name, shown }: FilePath): bigint {
   const segment = offsetOfFileName(name)
   if (name.endsWith(LOG_SUFFIX) && segment !== undefined) return segment
@@ -250,7 +308,7 @@ export function segmentOf({ name, shown }: FilePath): bigint {
   })
 }
 
-/** Throws NotAPartitionError for a partition without a `.log` file. */
+/** Returns the partition unchanged. Throws NotAPartitionError if it has no `.log` file. */
 export function needLog(partition: PartitionPath): PartitionPath {
   if (partition.hasLog) return partition
   const { shown } = partition
@@ -260,7 +318,10 @@ export function needLog(partition: PartitionPath): PartitionPath {
   })
 }
 
-/** How to read a partition whose segments are all gzipped, where only names count; undefined for any other. */
+/**
+ * Words a hint on how to read a partition whose segments are all gzipped, in a place where files
+ * are recognized only by name. Returns undefined for any other partition.
+ */
 function findGzipHint({ fs, dir, shown, hasLog }: PartitionPath): string | undefined {
   if (hasLog || !mayHold(namesIn(fs, dir), (name) => name.endsWith(`${LOG_SUFFIX}.gz`)))
     return undefined
@@ -275,7 +336,10 @@ interface Found {
   readonly isFile: boolean
 }
 
-/** The file or directory at a path, with links followed and names as they are stored. Throws NotAPartitionError. */
+/**
+ * Finds the file or directory at a path. Symbolic links are followed, and names get the letter case
+ * in which they are stored. Throws NotAPartitionError.
+ */
 export function follow(fs: FileSystem, typed: string): Found {
   const path = inStoredCase(typed)
   const absolute = resolve(path)
@@ -291,7 +355,10 @@ export function follow(fs: FileSystem, typed: string): Found {
   throw missing(path, 'neither a directory nor a regular file')
 }
 
-/** The `.log` of a segment that is named by its base offset: `orders-0/450`. */
+/**
+ * Returns the `.log` file of a segment that the user has named by its base offset, as in
+ * `orders-0/450`, or undefined if there is none.
+ */
 function namedLog(fs: FileSystem, path: string): string | undefined {
   const name = basename(path)
   if (!/^\d{1,20}$/.test(name)) return undefined
@@ -321,7 +388,10 @@ function missing(path: string, what: string): NotAPartitionError {
   return new NotAPartitionError(`${path}: ${what}`, { file: path, hint: HINT })
 }
 
-/** A topic has no directory of its own. */
+/**
+ * Words a hint for a user who has named a topic, which has no directory of its own. Returns
+ * undefined if the path is not a topic.
+ */
 function topicHint(fs: FileSystem, path: string): string | undefined {
   if (!fs.exists(`${resolve(path)}-0`)) return undefined
   return `that is a topic: name its partition directories, as in ${shellQuoted(path)}-*`
@@ -335,17 +405,22 @@ function filePath(fs: FileSystem, { absolute, shown }: Found, nodes: NodeLookup)
 }
 
 interface KnownOfPartition {
-  /** Of its files. */
+  /** The names of the directory's entries, if the caller has already listed it. */
   readonly names?: readonly string[]
-  /** Its log directory has listed it. If it is gone by now, it has had a log, and readers find out where that is. */
+  /**
+   * Whether the partition was found in a listing of its log directory. If it is gone by the time it
+   * is listed itself, it still counts as having a log, and readers find out where it went.
+   */
   readonly wasListed?: boolean
   readonly namedPaths?: readonly string[]
 }
 
 /**
- * The partition at a path, whose directory need not exist. The directory is listed when `hasLog` or `denial` is first asked for,
- * so that a topic is chosen by names alone.
- * @param ofRoot shared by all partitions of a log directory, so that its metadata log is read once
+ * Creates the {@link PartitionPath} for a directory, which need not exist. The directory is listed
+ * only when `hasLog`, `logNames`, `otherNames` or `listingError` is first read, so that a topic can
+ * be chosen by names alone.
+ * @param logDirLayout the layout that all partitions of a log directory share, so that its metadata
+ * log is read once
  */
 export function partitionPath(
   fs: FileSystem,

@@ -9,8 +9,10 @@ import type { Likeness } from './log-likeness.ts'
 import type { PartitionPath } from './resolve-path.ts'
 
 /**
- * Whether a renamed or packed file in a partition has nothing that its segments lack: one of them has the header of its first
- * batch, and at least as many bytes from there on. Only the name tells that of a file that is not unpacked. Throws StorageIoError.
+ * Whether a renamed or compressed file in a partition directory is only a spare copy, with no
+ * records that the partition lacks. That is assumed if a segment has the same header as the file's
+ * first batch, and at least as many bytes from there on. A file that cannot be decompressed is
+ * judged only by its name. Throws StorageIoError.
  */
 export function isCopyOfSegment(
   { fs, dir, logNames }: PartitionPath,

@@ -1,3 +1,7 @@
+/**
+ * Finds the segments that a path refers to and gives the paths of their four files, for commands
+ * that work on segments and indexes without opening a log.
+ */
 import { basename, dirname, join } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import {
@@ -18,7 +22,10 @@ import { currentPartitions, resolvePath } from './resolve-path.ts'
 export interface SegmentFiles {
   readonly folder: string
   readonly baseOffset: bigint
-  /** Of all four files. */
+  /**
+   * The suffix that all four files have after their usual names, such as `.swap`. It is empty for
+   * an ordinary segment.
+   */
   readonly suffix: FileSuffix
   readonly log: string
   readonly offsetIndex: string
@@ -51,10 +58,12 @@ export function segmentFiles(
 }
 
 /**
- * The segments that a path refers to, in the order of their offsets: the one that a file belongs to, or that is named by its
- * base offset (`orders-0/450`), or all of a partition directory, or of those in a log directory that are not being deleted.
+ * Returns the segments that a path refers to, in the order of their offsets. A file stands for its
+ * segment, and so does a base offset (`orders-0/450`). A partition directory stands for all its
+ * segments, and a log directory for those of its current partitions.
  *
- * Throws NotAPartitionError for a path that is none of them, a directory without segments, and a file of no segment.
+ * Throws NotAPartitionError for any other path, for a directory without segments, and for a file
+ * that belongs to no segment.
  */
 export function findSegments(fs: FileSystem, path: string): SegmentFiles[] {
   const named = segmentByOffset(fs, path)
@@ -76,7 +85,10 @@ export function findSegments(fs: FileSystem, path: string): SegmentFiles[] {
   throw new NotAPartitionError(`${path} has no segments`, { file: path })
 }
 
-/** DIR/BASE-OFFSET; undefined if there is no such segment. */
+/**
+ * Resolves a path of the form DIR/BASE-OFFSET. Returns undefined for any other path, and throws
+ * NotAPartitionError if there is no such segment.
+ */
 function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined {
   const name = basename(path)
   if (!/^\d{1,20}$/.test(name) || fs.exists(path)) return undefined
@@ -88,7 +100,7 @@ function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined
   })
 }
 
-/** Also those that have only indexes. */
+/** Returns the segments of a partition directory, including those that have only indexes. */
 export function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
   const view = SwapView.over(fs, folder)
   const bases = new Set<bigint>()
@@ -104,7 +116,7 @@ export function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
   })
 }
 
-/** The same files under another spelling of their paths. */
+/** Returns the same segment with `spell` applied to the path of each file. */
 export function mapPaths(files: SegmentFiles, spell: (path: string) => string): SegmentFiles {
   return {
     ...files,

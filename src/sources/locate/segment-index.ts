@@ -1,16 +1,23 @@
+/**
+ * The types that describe one index file of a segment, for the commands that print or check
+ * indexes.
+ */
 import type { DumpTarget } from './file-target.ts'
 
 export const INDEX_TYPES = ['offset', 'time', 'txn'] as const
 
 export type IndexType = (typeof INDEX_TYPES)[number]
 
-/** How the slots of an index file are used. */
+/** How much of an index file is used. A slot is the space for one entry. */
 export interface IndexUse {
-  /** Whole slots of the file. */
+  /** The number of complete slots in the file. */
   readonly slots: number
-  /** Slots up to the last one that is not zero; what follows was preallocated. */
+  /**
+   * The number of slots up to and including the last one that is not zero. The rest was
+   * preallocated.
+   */
   readonly used: number
-  /** Bytes after the last whole slot. */
+  /** The number of bytes after the last complete slot. */
   readonly oddBytes: number
 }
 

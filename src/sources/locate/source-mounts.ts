@@ -1,26 +1,51 @@
 import { type FileSystem, findLayer, MountedFileSystem, type Mounts } from '../../storage/index.ts'
 
-/** What `sources/mount` knows of the paths of a source that lead into buckets, archives or streams. */
+/**
+ * The services that the mounts of a source offer to the code that resolves and searches paths. A
+ * mount presents a bucket, an archive, a stream or a renamed file as ordinary directories and files
+ * (storage/files/mounts.ts). sources/mount/mounted-paths.ts implements this interface.
+ */
 export interface SourceMounts extends Mounts {
-  /** Restores the URLs of buckets in a path, or in a sentence that names paths. */
+  /**
+   * Converts the internal paths in a path or a sentence to the form that the user gave, such as the
+   * URL of a bucket.
+   */
   shown(text: string): string
-  /** Why a file that was named cannot be used, if its content has shown that. */
+  /**
+   * Returns the error for a named file whose content has shown that it cannot be used, or undefined
+   * for any other path.
+   */
   refusalOf(path: string): Error | undefined
-  /** Shows logs of a directory, of which some are renamed, as one partition directory, and returns that. */
+  /**
+   * Presents the given `.log` files of a directory, of which some are renamed, as one partition
+   * directory, and returns its path.
+   */
   joinLogs(dir: string, logs: readonly string[]): string
-  /** The directory or the archive that was named, if a path of the command stands for only a part of it. */
+  /**
+   * Returns the directory or archive that the user named, if `path` replaces it and stands for only
+   * a part of it. Otherwise returns undefined.
+   */
   containerOf(path: string): string | undefined
   /** Whether the command reads a file under another path, or a directory as tiered storage. */
   isMounted(path: string): boolean
-  /** Looks at files that the command does not need, so that a failed read is not its failure. */
+  /**
+   * Runs `look` on files that the command does not need, so that a failed read in it does not fail
+   * the command.
+   */
   withoutFailure<T>(look: () => T): T
-  /** The flags with which another command reaches the same server. */
+  /** The flags with which another command reaches the same S3 server. */
   readonly s3Flags: readonly string[]
-  /** The symbolic links in archives that are named like partition directories or their files. No listing shows them. */
+  /**
+   * The symbolic links in archives that are named like partition directories or their files. They
+   * do not appear in any listing.
+   */
   readonly links: readonly string[]
 }
 
-/** Undefined if all paths of the source are those of the disk. */
+/**
+ * Returns the mounts of a file system, or undefined if all paths of the source are ordinary paths
+ * on the disk.
+ */
 export function mountsOf(fs: FileSystem): SourceMounts | undefined {
   return findLayer(fs, MountedFileSystem<SourceMounts>)?.mounts
 }

@@ -1,6 +1,12 @@
 /**
- * Finds what the named paths do not hold, before a command works on them. If its answer would be taken for all records, that is an
- * omission. A command that describes or repairs the files that are named gets a note, because its answer is whole.
+ * The survey of a source: a check, before a command starts its work, for everything that the named
+ * paths lack. Examples are partitions on other disks, offsets in tiered storage, files that are
+ * skipped, and the gaps of a mirror (a log directory that `kafkats mirror` maintains).
+ *
+ * If the user would take the command's answer for all the records, each missing part becomes an
+ * omission, which fails the command (sources/omission.ts). A command that only describes or repairs
+ * the named files gets a note instead, because its answer is still complete. `USES` lists the
+ * checks for each kind of command.
  */
 import { join, resolve } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -38,41 +44,58 @@ import type { PartitionPath } from './resolve-path.ts'
 import { partitionsAt, type Source } from './source.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
-/** Absent partitions that a command cannot do without. */
+/** Selects the absent partitions without which a command's answer is incomplete. */
 export interface Need {
   readonly isNeeded: (absent: AbsentPartition) => boolean
-  /** Tells the same of a partition that only a gap in the numbers shows, because there is no metadata log. */
+  /**
+   * The same test for a partition whose absence only a gap in the partition numbers shows, because
+   * there is no metadata log.
+   */
   readonly isNumbered?: PartitionFilter
-  /** It ends the hint, in place of {@link Reading.otherwise}. */
+  /** The last part of the hint, which overrides {@link ReadScope.otherwise}. */
   readonly otherwise?: string
 }
 
 export interface SurveyOptions extends Reading {
   /** The partitions that the command creates if they are absent. */
   readonly created?: readonly PartitionPath[]
-  /** By default a whole answer needs the chosen partitions of the named nodes, and not those of other brokers. */
+  /**
+   * The absent partitions that count as omissions. By default those are the chosen partitions of
+   * the named nodes, and not those of other brokers.
+   */
   readonly needs?: readonly Need[]
-  /** The replica on another broker cannot stand in for that of a named one. */
+  /**
+   * Whether each named broker's own replica is needed, so that the replica on another broker cannot
+   * stand in for it.
+   */
   readonly needsEveryReplica?: boolean
-  /** The command also takes the earlier copies that a mirror has set aside. */
+  /** Whether the command also reads the earlier copies of a topic that a mirror has retired. */
   readonly takesEarlier?: boolean
 }
 
 interface Survey extends SurveyOptions {
-  /** The answer would be taken for all records, and the user has not said that a part will do. */
+  /**
+   * Whether the answer would be taken for all records, and the user has not accepted a partial one.
+   * Missing parts are then omissions, and otherwise notes.
+   */
   readonly isWhole: boolean
-  /** So many of the copies that a mirror has set aside get a note with their commands. One short note names the others. */
+  /**
+   * The number of a mirror's retired copies that get a full note with commands. One short note
+   * names the others.
+   */
   readonly copiesInFull: number
 }
 
-/** A string is a note. */
+/**
+ * One check of the survey. It returns a string for each note, and an `Omission` for each omission.
+ */
 type Finder = (source: Source, survey: Survey) => readonly (string | Omission)[]
 
-/** The files beside a metadata log that are damaged and done without. */
+/** Notes the damaged side files of a metadata log, without which the command continues. */
 const metadataFiles: Finder = ({ named, fs }) =>
   named.flatMap((found) => (found.kind === 'data-root' ? metadataFileNotes(found.dir, fs) : []))
 
-/** The same for the files beside the other logs. */
+/** Notes the damaged side files of the other logs. */
 const sideFiles: Finder = ({ named, topics, chooses }) =>
   damageNotes(
     named.flatMap((found) => {
@@ -83,7 +106,10 @@ const sideFiles: Finder = ({ named, topics, chooses }) =>
     }),
   )
 
-/** The gaps in the numbers of partitions, for a command that reads the metadata logs by itself. */
+/**
+ * Notes the gaps in the partition numbers of nodes without a metadata log, for a command that
+ * checks the metadata logs itself.
+ */
 const gapsAlone: Finder = (source) =>
   numberGaps(
     source,
@@ -91,7 +117,9 @@ const gapsAlone: Finder = (source) =>
     source.nodeLayouts().filter((it) => it.metadataDir === undefined),
   )
 
-/** What the named mirrors keep outside of their partitions. */
+/**
+ * Notes the retired copies of topics that the named mirrors keep outside their current partitions.
+ */
 const setAside: Finder = ({ fs, named, topics }, survey) =>
   named.flatMap((found) => {
     if (found.kind !== 'data-root') return []
@@ -102,7 +130,10 @@ const setAside: Finder = ({ fs, named, topics }, survey) =>
     return [...inFull, ...setAsideNotes(found.shown, all.slice(inFull.length))]
   })
 
-/** The partitions that the metadata log has and the named log directories lack, and what a mirror has set aside. */
+/**
+ * Finds the partitions that the metadata log lists and the named log directories lack, and the
+ * retired copies of mirrors.
+ */
 const absentPartitions: Finder = (source, survey) => {
   const { named, chooses } = source
   const { isWhole, created = [] } = survey
@@ -130,68 +161,90 @@ const absentPartitions: Finder = (source, survey) => {
   ]
 }
 
-/** The offsets that a whole answer needs of a bucket. Otherwise a reader names those of its own range. */
+/**
+ * Finds the offsets that a complete answer needs from tiered storage. If the answer need not be
+ * complete, each reader notes those in its own range.
+ */
 const neededOffsets: Finder = (source, survey) =>
   survey.isWhole ? remoteOmissions(survey.read ?? wholeIn(source.best()), survey) : []
 
-/** The offsets that are only in a bucket, for a command that has no reader of records. */
+/**
+ * Finds the offsets that are only in tiered storage, for a command that has no record reader to
+ * note them.
+ */
 const remoteOffsets: Finder = (source, survey) => {
   const needed = neededOffsets(source, survey)
   if (needed.length > 0) return needed
   return remoteNotes(wholeIn(source.allReplicas ? source.chosen : source.best()), 'are left out')
 }
 
-/** The log directories inside a mirror. */
+/**
+ * Notes the topics that a mirror keeps in nested log directories, because other topics have
+ * replaced them.
+ */
 const replacedTopics: Finder = ({ fs, paths }) =>
   paths.flatMap((shown) => {
     const replaced = bestEffort(() => replacedTopicsIn(fs, { dir: resolve(shown), shown }))
     return setAsideNotes(shown, replaced ?? [])
   })
 
-/** What mirrors have recorded of the records that they lack, for a command whose answer is about the files. */
+/**
+ * Notes the records that mirrors are recorded to lack, for a command whose answer is about the
+ * files.
+ */
 const mirrorFacts: Finder = (source) => mirrorGapNotes(source.wholePartitions())
 
-/** The topics of which a mirror has only a part. A pass over records finds the gaps in its own range. */
+/**
+ * Finds the topics of which a mirror has only a part. Gaps are left to the record reader, which
+ * finds those in its own range.
+ */
 const mirrorParts: Finder = (source, survey) => {
   const read = survey.read ?? source.wholePartitions()
   return [...unfinishedTopics(read, survey), ...unplacedGapNotes(read)]
 }
 
-/** The gaps of mirrors, for a command that has no such pass. */
+/** Finds the gaps of mirrors, for a command that has no record reader. */
 const mirrorGaps: Finder = (source, survey) =>
   gapOmissions(survey.read ?? source.wholePartitions(), survey)
 
-/** A whole log that is gone is an omission of any answer about its offsets, also of one that describes files. */
+/**
+ * Finds the logs that are gone entirely. Each is an omission of any answer about its offsets, even
+ * of one that only describes files.
+ */
 const goneLogs: Finder = (source) => source.lostLogs()
 
+/**
+ * The checks and settings of the survey for one kind of command. `isWhole` and `copiesInFull` are
+ * explained in {@link Survey}.
+ */
 interface Use {
   readonly finders: readonly Finder[]
   readonly isWhole?: boolean
-  /** The answer lacks the records in files and directories that are passed over. */
+  /** Whether the records in skipped files and directories count as missing from the answer. */
   readonly needsAllFiles?: boolean
-  /** See {@link Reading}. */
+  /** See {@link ReadScope}. */
   readonly needsPartitionNames?: boolean
   readonly copiesInFull?: number
-  /** What the note on logs that are passed over proposes; `read` by default. */
+  /** The command that the note on skipped logs proposes. The default is `read`. */
   readonly command?: TakingCommand
 }
 
-/** What a command takes of its source. */
+/** The survey for each way in which a command uses its source. */
 const USES = {
-  /** Records. */
+  /** The command reads records. */
   records: {
     finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, goneLogs],
     isWhole: true,
     needsAllFiles: true,
   },
-  /** Partitions that are adopted. The adoption asks for consent to their losses. */
+  /** The command adopts partitions. It asks for consent to their losses itself. */
   adopted: {
     finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
     needsPartitionNames: true,
   },
-  /** Partitions that are sent to a cluster. */
+  /** The command restores partitions to a cluster. */
   restored: {
     finders: [absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
     copiesInFull: 1,
@@ -199,41 +252,46 @@ const USES = {
     needsAllFiles: true,
     needsPartitionNames: true,
   },
-  /** The partitions of a topic from which records are erased. */
+  /** The command erases records from the partitions of a topic. */
   erased: { finders: [absentPartitions, mirrorFacts], isWhole: true },
-  /** The offsets, epochs or producers of each partition that is there. */
+  /** The command reports the offsets, epochs or producers of each partition that is present. */
   offsets: { finders: [sideFiles, absentPartitions, mirrorFacts, goneLogs] },
-  /** Segments as they lie on the disk. */
+  /** The command describes segments as they are on the disk. */
   files: { finders: [absentPartitions, remoteOffsets, mirrorFacts, goneLogs] },
-  /** The batches of a log that are sent as they are. */
+  /** The command sends the batches of a log unchanged. */
   streamed: {
     finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
   },
-  /** The batches of logs that the command has chosen by itself. */
+  /** The command reads the batches of logs that it has chosen itself. */
   batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorFacts] },
-  /** Replicas that are compared. The comparison tells which of them are absent. */
+  /** The command compares replicas, and reports the absent ones itself. */
   replicas: { finders: [sideFiles, remoteOffsets, mirrorFacts] },
-  /** What the metadata log and the coordinators say of a node. */
+  /** The command reads the metadata log and the coordinators' topics of a node. */
   metadata: { finders: [metadataFiles, sideFiles] },
-  /** Partitions whose faults the command finds, repairs or lists by itself. */
+  /** The command finds, repairs or lists the faults of partitions itself. */
   partitions: { finders: [absentPartitions, mirrorFacts] },
-  /** The partitions of a topic that are checked. */
+  /** The command verifies the partitions of a topic. */
   checked: { finders: [absentPartitions, mirrorFacts], needsAllFiles: true, command: 'verify' },
-  /** Whole log directories that are checked with all they hold. */
+  /** The command verifies whole log directories with all their contents. */
   directories: {
     finders: [replacedTopics, gapsAlone, mirrorFacts],
     needsAllFiles: true,
     command: 'verify',
   },
-  /** What `info` describes. The notes of other commands refer to it. */
+  /**
+   * The command is `info`, which gives the full details to which the notes of other commands refer.
+   */
   described: { finders: [setAside], copiesInFull: Infinity },
-  /** Logs whose user says by itself where the partitions of a node are. */
+  /** The command reads logs, and reports itself where the other partitions of a node are. */
   logs: { finders: [mirrorFacts] },
 } as const satisfies Record<string, Use>
 
-/** Adds what a source does not hold for a use to its omissions, or notes it. */
+/**
+ * Surveys a source for the use `name`. Each missing part is added to the source's omissions or
+ * emitted as a note.
+ */
 export function survey(source: Source, name: keyof typeof USES, options: SurveyOptions = {}): void {
   const {
     finders,
@@ -257,14 +315,21 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
       else add(found)
 }
 
-/** The node of a source, after the notes on what its metadata lacks. */
+/**
+ * Returns the node of a source, and emits the notes on the damaged side files of its metadata log
+ * and its partitions.
+ */
 export function notedNodeOf(source: Source): NodePaths {
   const found = source.node()
   survey(source, 'metadata')
   return found
 }
 
-/** A copy of a log directory may have only some of its topics, but then it needs all partitions that the node has of them. */
+/**
+ * Returns the default need: the chosen partitions on other disks of the named nodes, and the
+ * missing partitions of topics that are present. A copy of a log directory may have only some
+ * topics, but must then have all the node's partitions of those topics.
+ */
 function needOfNodes(source: Source): Need {
   const roots = source.named.filter((found) => found.kind === 'data-root')
   const topics = new Set(roots.flatMap(partitionsAt).map(({ topic }) => topic))
@@ -274,7 +339,8 @@ function needOfNodes(source: Source): Need {
     source.partition === undefined &&
     // A broker creates and deletes directories a moment apart from their metadata records.
     !roots.some(({ dir }) => isLogInUse(source.fs, join(dir, name), dir)) &&
-    // The others are delivered before a loss is reported.
+    // A lost log is reported separately, after the records of the other partitions have been
+    // delivered.
     !(lost ??= new Set(lostLogs(source, source.chooses).map(({ path }) => path.name))).has(name)
   return {
     isNeeded: (each) =>
@@ -284,7 +350,11 @@ function needOfNodes(source: Source): Need {
   }
 }
 
-/** The partitions on those disks of the named nodes that are not named. The layout of a cluster does not tell its disks apart. */
+/**
+ * Returns the partitions that are on disks of the named nodes which the user did not name. The
+ * layout of a cluster does not distinguish its nodes' disks, so each node gets a layout of its own
+ * here.
+ */
 function onOtherDisks(
   { named, clusters, allReplicas }: Source,
   { needsEveryReplica = allReplicas }: Survey,
@@ -307,7 +377,10 @@ function onOtherDisks(
     .filter(({ name, whereabouts }) => whereabouts.kind === 'other-directory' && !here.has(name))
 }
 
-/** Without a metadata log, only the numbers of the partitions show that some are absent. */
+/**
+ * Words notes on the gaps in the partition numbers of each topic. Without a metadata log, only
+ * those gaps show that partitions are absent.
+ */
 function numberGaps(
   source: Source,
   isWanted: PartitionFilter,
@@ -333,7 +406,10 @@ function absenceHint({ paths }: Source, absent: readonly AbsentPartition[]): str
   return `name all log directories of the node${found.size > 0 ? `: ${all}` : ''}`
 }
 
-/** Several nodes may lack the same partition. The last of them counts. */
+/**
+ * Removes duplicates, because several nodes may lack the same partition. The last entry for each is
+ * kept.
+ */
 function distinct(absent: readonly AbsentPartition[]): readonly AbsentPartition[] {
   return [...new Map(absent.map((each) => [each.name, each])).values()]
 }

@@ -1,3 +1,8 @@
+/**
+ * Finds the topic id for a partition whose `partition.metadata` is missing or damaged, so that a
+ * repair can write the file again. The id comes from the metadata log, or from another partition of
+ * the topic in the same log directory.
+ */
 import { basename, dirname, join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { CorruptCheckpointError } from '../../base/errors.ts'
@@ -15,19 +20,26 @@ import {
 } from '../../storage/index.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** Topic ids from elsewhere, such as the metadata log of the log directory. */
+/**
+ * Looks up a topic's id outside the partition directories, such as in the metadata log of the log
+ * directory. Returns undefined if the id is not known.
+ */
 export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined
 
 /**
- * What to do about a `partition.metadata` that cannot be read if nothing in the log directory names the topic's id.
+ * Words the hint for a `partition.metadata` that cannot be read, when nothing in the log directory
+ * has the topic's id.
  *
- * @param shown the partition directory as the user named it
+ * @param displayPath the partition directory as the user named it
  */
 export function noTopicIdHint(shown: string): Advice {
   return advice`${kafkats('reindex', { dirs: [shown], flags: ['--topic-id', 'ID'] })} rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
 }
 
-/** What is wrong with the `partition.metadata` of a directory. A copy outside of a log directory may do without the file. */
+/**
+ * Describes what is wrong with the `partition.metadata` of a directory, or returns undefined if
+ * nothing is. A copy outside a log directory does not need the file.
+ */
 export function topicIdProblem(fs: FileSystem, dir: string): string | undefined {
   const path = join(dir, PARTITION_METADATA_NAME)
   if (fs.exists(path)) {
@@ -38,7 +50,11 @@ export function topicIdProblem(fs: FileSystem, dir: string): string | undefined 
   return isNeeded ? 'it is missing' : undefined
 }
 
-/** For a partition with a {@link topicIdProblem}: the id of its topic by `topicIdOf`, or that of another partition of it in the same log directory. */
+/**
+ * Returns the topic id for a partition with a {@link topicIdProblem}: the result of `topicIdOf`, or
+ * else the id of the topic's other partitions in the same log directory. Returns undefined if
+ * neither has it.
+ */
 export function knownTopicId(
   fs: FileSystem,
   dir: string,
@@ -50,7 +66,10 @@ export function knownTopicId(
   return topicIdOf(dataRootOf(fs, dir), topic) ?? siblings(dirname(dir)).idOf(topic)
 }
 
-/** Whether something in the log directory may name the topic id of a partition, without a look into the metadata log. */
+/**
+ * Whether the topic id of a partition may be found in its log directory. The metadata log is not
+ * read for this, and is assumed to have the id.
+ */
 export function mayFindTopicId(siblings: Siblings, dir: string): boolean {
   const topic = parsePartitionFolder(basename(dir))?.topic
   if (topic === undefined) return false
@@ -58,20 +77,26 @@ export function mayFindTopicId(siblings: Siblings, dir: string): boolean {
   return hasMetadataLog || idOf(topic) !== undefined
 }
 
-/** What the partitions in a directory know of topic ids. */
+/** Looks up the topic ids that the partition directories inside `parent` have. */
 export type Siblings = (parent: string) => {
   readonly hasMetadataLog: boolean
-  /** The one id in the intact files of a topic's partitions. */
+  /**
+   * Returns the id in the intact files of a topic's partitions, or undefined if they have none or
+   * disagree.
+   */
   readonly idOf: (topic: string) => string | undefined
 }
 
-/** Lists each directory once, and reads the ids of each topic once. */
+/**
+ * Creates a {@link Siblings} lookup that lists each directory once, and reads the ids of each topic
+ * once.
+ */
 export function siblingsOn(fs: FileSystem): Siblings {
   return memoized((parent: string) => {
     const names = fs.list(parent).filter(isLivePartitionFolder)
     const byTopic = Map.groupBy(names, (name) => parsePartitionFolder(name)?.topic)
     return {
-      // Of the live partitions only that of the metadata log is in no checkpoint.
+      // The metadata log is the only live partition that the checkpoints do not list.
       hasMetadataLog: names.some((name) => !isCheckpointedFolder(name)),
       idOf: memoized((topic: string) => {
         const ids = new Set(
@@ -90,7 +115,10 @@ function intactTopicId(fs: FileSystem, dir: string): string | undefined {
   return isIntact ? readPartitionMetadata(fs, path).topicId : undefined
 }
 
-/** The topic ids that can be read of the other partitions in the same directory. */
+/**
+ * Returns the readable topic ids of the other live partitions beside `dir`, for the topics that
+ * `concerns` accepts.
+ */
 export function topicIdsBeside(
   fs: FileSystem,
   dir: string,
@@ -106,7 +134,10 @@ export function topicIdsBeside(
   })
 }
 
-/** Writes `partition.metadata` anew. Without an id the file is left as it is, and its damage is returned. */
+/**
+ * Writes `partition.metadata` with the given id. Without an id, the file is left as it is, and its
+ * damage is returned if it has any.
+ */
 export function rewriteTopicId(
   fs: FileSystem,
   dir: string,

@@ -5,21 +5,29 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicPattern } from '../../internal-topics/topic-pattern.ts'
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
 
+/** A value of `--topic` that is not a valid topic name. */
 interface Expression {
   readonly text: string
-  /** Whether it matches the whole name, also that of an internal topic. */
+  /**
+   * Whether the expression matches the whole name of a topic. Internal topics are not excluded
+   * here.
+   */
   readonly matches: (topic: string) => boolean
-  /** Set if it is not valid, so that it can only be the name of a directory. */
+  /**
+   * The syntax error if the text is not a valid expression. It can then only be the literal name of
+   * a directory.
+   */
   readonly fault?: InvalidArgumentError
-  /** Set if it is no expression, but topic names with commas between them. */
+  /** The topic names, if the text is a comma-separated list of names and not an expression. */
   readonly listed?: readonly string[]
-  /** Set if it is a valid expression. */
+  /** The compiled pattern, if the text is a valid expression. */
   readonly pattern?: TopicPattern
 }
 
 /**
- * The topics that names and RE2 expressions choose, alike in log directories and on a cluster. A
- * valid topic name means that topic alone, and an expression leaves out the internal topics.
+ * The topics that the values of `--topic` choose, in the same way for log directories and for a
+ * cluster. A value that is a valid topic name means only that topic. Any other value is an RE2
+ * expression, which never chooses an internal topic.
  */
 export class TopicSelection {
   readonly #names: ReadonlySet<string>
@@ -32,7 +40,8 @@ export class TopicSelection {
   }
 
   /**
-   * RE2 is loaded only for an expression. {@link among} refuses an invalid one, and splits lists.
+   * Parses the values of `--topic`. It is asynchronous because RE2 is loaded only if there is an
+   * expression. Invalid expressions are refused, and lists are split, later by {@link among}.
    */
   static async of(values: readonly string[]): Promise<TopicSelection> {
     const texts = new Set(values.filter((value) => !isValidTopicName(value)))
@@ -49,7 +58,10 @@ export class TopicSelection {
     return this.#expressions.length > 0
   }
 
-  /** Whether it can choose more than one topic, however many it finds. */
+  /**
+   * Whether the selection could choose more than one topic, regardless of how many it actually
+   * matches.
+   */
   get isSeveral(): boolean {
     return this.hasExpressions || this.#names.size > 1
   }
@@ -69,15 +81,17 @@ export class TopicSelection {
   }
 
   /**
-   * The named topics, and those of `topics` that an expression chooses, in the order of reading.
+   * Returns the named topics and those of `topics` that an expression chooses, in the order in
+   * which they are read.
    */
   chosenOf(topics: Iterable<string>): readonly string[] {
     return [...new Set([...this.#names, ...topics])].filter((it) => this.has(it)).sort(byTopic)
   }
 
   /**
-   * The selection for directories with these topics. A copy may have a name that Kafka would
-   * refuse, and a value that is exactly such a name is no expression or list.
+   * Resolves the selection against the topics that the directories have. A copied directory may
+   * have a name that Kafka would refuse, and a value that equals such a name is taken literally,
+   * not as an expression or a list.
    * @throws InvalidArgumentError for any other value that is not a valid expression
    */
   among(topics: ReadonlySet<string>): TopicSelection {
@@ -89,17 +103,20 @@ export class TopicSelection {
     return new TopicSelection([...this.#names, ...names], expressions)
   }
 
-  /** Throws InvalidArgumentError for a known topic that is left out although a shell or kcat would take it. */
+  /**
+   * Throws InvalidArgumentError if a known topic is not chosen although a shell or kcat would match
+   * it with the same pattern.
+   */
   refuseLeftOut(known: readonly TopicPartition[]): void {
     for (const { pattern } of this.#expressions)
       pattern?.refuseLeftOut(topicsOf(known).filter((topic) => !this.has(topic)))
   }
 
   /**
-   * What to say of the expressions that choose none of the known partitions; undefined if each
-   * chooses some.
-   * @param where what was searched
-   * @param partition the only number that is wanted
+   * Words the error for the expressions that choose none of the known partitions. Returns undefined
+   * if every expression chooses at least one.
+   * @param where the place that was searched, for the message
+   * @param partition the only partition number that is wanted, or undefined for all
    */
   findUnmatched(
     known: readonly TopicPartition[],

@@ -1,3 +1,8 @@
+/**
+ * Decides which configs a command applies when it writes to a partition directory. The topic's own
+ * configs and those that the user gives always apply. A default of the broker or the cluster is
+ * withheld if it could make the command delete or reject more records.
+ */
 import { basename, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -16,22 +21,29 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** What commands make of the effective configs of a topic. */
+/** The effective configs of a topic, divided by whether a command applies them. */
 export interface TopicSettings {
   readonly configs: TopicConfigs
-  /** The given configs and those of the topic, without any defaults. */
+  /** The configs that the user gave and those set on the topic, without any defaults. */
   readonly own: ConfigProperties
-  /** What a command that writes goes by: `own`, and the defaults of the broker and the cluster that are not withheld. */
+  /**
+   * The configs that a writing command applies: `own`, and the defaults of the broker and the
+   * cluster that are not withheld.
+   */
   readonly applied: ConfigProperties
-  /** The defaults with which a command could remove or refuse more than without them. The user must give these. */
+  /**
+   * The defaults that could make a command remove or reject more records. They apply only if the
+   * user gives them explicitly.
+   */
   readonly withheld: readonly KnownConfig[]
 }
 
 export type SettingsLookup = (dir: string, given?: ConfigProperties) => TopicSettings
 
 /**
- * Looks up the settings of a partition directory, and reads each metadata log once. Only `given` is known for a directory outside
- * of a log directory, and if the metadata log is missing or damaged.
+ * Returns a function that looks up the settings of a partition directory, and reads each metadata
+ * log only once. Only the `given` configs are known for a directory outside a log directory, or if
+ * the metadata log is missing or damaged.
  */
 export function topicSettings(fs: FileSystem, nodes: NodeLookup = nodeLookup(fs)): SettingsLookup {
   return (dir, given) => {
@@ -58,7 +70,9 @@ export function settingsFrom(configs: TopicConfigs): TopicSettings {
   return { configs, own, applied, withheld }
 }
 
-/** Any value of these allows `retain` or `compact` to remove records. */
+/**
+ * The configs of which any value may allow the commands `retain` or `compact` to remove records.
+ */
 const CLEANUP = ['cleanup.policy', 'retention.ms', 'retention.bytes']
 
 function isStricter(after: LogConfig, before: LogConfig): boolean {
@@ -81,7 +95,7 @@ export function withheldText(config: KnownConfig): string {
   return `${defaultText(config)} is applied only if you give ${flag}`
 }
 
-/** A newer Kafka has configs that are not known here. */
+/** Whether kafkats can parse a config. A newer Kafka has configs that it does not know. */
 function isUnderstood({ name, value }: KnownConfig): boolean {
   return parsed({ [name]: value }) !== undefined
 }

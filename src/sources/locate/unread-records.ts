@@ -1,4 +1,8 @@
-/** Decides whether what a directory passes over has records that its logs lack. Anything else is a spare copy, and gets a note. */
+/**
+ * Decides whether a skipped entry has records that the logs which are read lack. A skipped entry is
+ * a file or directory that looks like a log but is not read (sources/locate/passed-over.ts). If it
+ * has such records, the answer is incomplete. Otherwise it is a spare copy, and gets only a note.
+ */
 import { basename, join, resolve, sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -21,7 +25,10 @@ import { MissingOffsets } from '../losses/missing-offsets.ts'
 import type { PassedOver } from './passed-over.ts'
 import { type DataRootPath, logBytesOf, partitionPath, type PartitionPath } from './resolve-path.ts'
 
-/** The offsets that a file may have. They end at the next segment, if there is one. */
+/**
+ * The offsets that a skipped file may have. `to` is the base offset of the next segment, which is
+ * excluded, or undefined if no segment follows.
+ */
 export interface UnreadOffsets {
   readonly from: bigint
   readonly to: bigint | undefined
@@ -29,7 +36,11 @@ export interface UnreadOffsets {
 
 const PACKED_IN_PLACE = /^\d{20}\.log\.(?:gz|zst|xz|bz2|lz4|zip|7z)$/
 
-/** The offsets of a packed or renamed segment that its partition lacks. Undefined too if they are reported as lost. */
+/**
+ * Returns the offsets of a compressed or renamed segment that its partition lacks. Returns
+ * undefined if the partition has them, if they were removed on purpose, or if they are already
+ * reported as lost.
+ */
 export function findUnreadOffsets({
   path,
   kind,
@@ -42,9 +53,11 @@ export function findUnreadOffsets({
   if (around === undefined || first === undefined) return undefined
   const { fs, dir, logNames, hasLog } = around
   const isPacked = PACKED_IN_PLACE.test(name)
-  // Somebody has saved a segment before it was truncated, compacted or erased from.
+  // A segment with the same base offset exists, so the file was saved before that segment was
+  // truncated, compacted or erased from.
   if (!isPacked && base !== undefined && logNames.includes(logFileName(base))) return undefined
-  // Retention moves the first leader epoch, but so does a broker that starts without a packed segment.
+  // Retention raises the start of the first leader epoch. A broker that starts without a compressed
+  // segment does so too, so the epochs prove nothing for such a file.
   const start = highest(
     storedStartOf(around) ?? 0n,
     isPacked ? 0n : knownEpochs(fs, dir)[0]?.startOffset,
@@ -67,8 +80,9 @@ export function findUnreadOffsets({
 }
 
 /**
- * Whether a file with offsets beyond the end of an intact log was saved before a truncation. A segment that was renamed or packed
- * would begin exactly where the log ends. Copied segments have no writer that could have truncated them.
+ * Whether a file with offsets beyond the end of an intact log was saved before a truncation. A
+ * segment that was merely renamed or compressed would begin exactly where the log ends. A directory
+ * of copied segments has no writer that could have truncated it.
  */
 function isOfLongerLog(
   { fs, dir, logNames }: PartitionPath,
@@ -78,11 +92,15 @@ function isOfLongerLog(
   const last = offsetOfFileName(logNames.at(-1) ?? '')
   const end = last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
   if (end === undefined || !hasWriterFiles(fs, dir)) return false
-  // A broker that starts without a packed segment writes other records at its offsets.
+  // A broker that starts without a compressed segment writes new records at its offsets, so such a
+  // file may also begin below the end.
   return isPacked ? first > end : first !== end
 }
 
-/** Whether a directory below a named one has a log that is no spare copy, or may have one because it cannot be listed. */
+/**
+ * Whether a skipped directory inside one of `logDirs` has a log that is not a spare copy, or may
+ * have one because it cannot be listed.
+ */
 export function holdsUnreadLog(
   { path, kind }: PassedOver,
   roots: readonly DataRootPath[],
@@ -90,13 +108,17 @@ export function holdsUnreadLog(
   const dir = resolve(path)
   const root = roots.find((each) => dir.startsWith(join(each.dir, sep)))
   if (root === undefined || isInSnapshotOrTrash(root.dir, dir)) return false
-  // Snapshots and the trash of a file system have such names.
+  // Names that begin with a dot are ignored, because file system snapshots and the trash have such
+  // names.
   if (kind === 'unreadable')
     return !basename(dir).startsWith('.') && !isNamedLikeSegment(basename(dir))
   return kind === 'logs' && unreadLogsIn(root.node.fs, path, roots).length > 0
 }
 
-/** The logs that a directory is or has, without the spare copies of the partitions in the named directories. */
+/**
+ * Returns the non-empty logs at `path` and directly below it, except spare copies of the partitions
+ * in `logDirs`.
+ */
 export function unreadLogsIn(
   fs: FileSystem,
   path: string,

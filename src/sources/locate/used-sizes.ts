@@ -1,6 +1,7 @@
 /**
- * The sizes of logs as Kafka reports them. With `preallocate`, the file of an active segment has its
- * full length from the start, and its unused space is a hole that takes nothing on the disk.
+ * Computes the sizes of logs as Kafka reports them, without preallocated space. With `preallocate`,
+ * the file of an active segment has its full length from the start, and its unused space is a hole
+ * that takes no room on the disk.
  */
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -19,17 +20,27 @@ import { topicOf } from '../losses/replica-facts.ts'
 import type { PartitionDir } from './log-place.ts'
 import { nodeAround, type PartitionPath } from './resolve-path.ts'
 
-/** So many zeros are taken for the unused space. Reading all of it would take a GiB for each log. */
+/**
+ * The number of zeros after the last batch that identify unused space. Checking all of that space
+ * would read a GiB for each log.
+ */
 const PROBED_BYTES = 4096
-/** Less unused space than this is not looked for. */
+/** The smallest unused space that is detected. */
 const MIN_UNUSED_BYTES = 16
 
-/** Of the logs that a partition had when it was first listed, and that are still there. */
+/**
+ * Returns the used bytes of the `.log` files that a partition had when it was first listed, and
+ * that still exist.
+ */
 export function usedBytesOf(partition: PartitionPath): number {
   return usedSizesOf(partition, partition.logNames).reduce((sum, size) => sum + size, 0)
 }
 
-/** @param names files with batches, of which the last `.log` by offset is the active segment */
+/**
+ * Returns the used bytes of each file, in the order of `names`.
+ * @param names the files with batches, of which the `.log` with the highest base offset is the
+ * active segment
+ */
 export function usedSizesOf(log: PartitionDir, names: readonly string[]): number[] {
   const { fs, dir } = log
   const sizes = new Map(names.map((name) => [name, fileSizeOf(log, name)]))
@@ -39,7 +50,7 @@ export function usedSizesOf(log: PartitionDir, names: readonly string[]): number
     .reverse()
   const size = sizes.get(active) ?? 0
   if (size > 0) {
-    // Without the configs, a round size shows a preallocated segment.
+    // If the configs are unknown, a round size identifies a preallocated segment.
     const configs = bestEffort(() =>
       (log.node ?? nodeAround(fs, dir))?.effectiveConfigsOf(topicOf(log)),
     )
@@ -49,7 +60,7 @@ export function usedSizesOf(log: PartitionDir, names: readonly string[]): number
   return names.map((name) => sizes.get(name) ?? 0)
 }
 
-/** Of one `.log` file, which need not be the active segment. */
+/** Returns the used bytes of one `.log` file, which need not be the active segment. */
 export function usedSizeOf(log: PartitionDir, name: string): number {
   const start = findZerosStart(log, name)
   return start !== undefined && isPreallocated(log, name) ? start : fileSizeOf(log, name)
@@ -59,7 +70,10 @@ function fileSizeOf({ fs, dir }: PartitionDir, name: string): number {
   return fs.stat(pathIn(dir, name))?.size ?? 0
 }
 
-/** The byte position after the last batch of a segment that ends in zeros. */
+/**
+ * Returns the byte position after the last batch of a segment that ends in zeros. Returns undefined
+ * if it does not end in zeros, or if they have replaced a batch.
+ */
 function findZerosStart({ fs, dir }: PartitionDir, name: string): number | undefined {
   const base = offsetOfFileName(name)
   if (base === undefined) return undefined
@@ -73,7 +87,7 @@ function findZerosStart({ fs, dir }: PartitionDir, name: string): number | undef
       if (!isZero(file, Math.max(0, size - MIN_UNUSED_BYTES), size)) return undefined
       const end = endOfBatches(fs, segment)
       const index = segment.offsetIndex
-      // Zeros where a trimmed index names a batch have replaced that batch.
+      // If a trimmed index names a batch within the zeros, they are damage and not unused space.
       const indexed = index.entries === 0 ? 0 : index.entry(index.entries - 1).position
       return indexed > 0 && indexed >= end ? undefined : end
     } finally {
@@ -87,7 +101,8 @@ function endOfBatches(fs: FileSystem, segment: LogSegment): number {
   let end = segment.untrimmedEnd?.position ?? 0
   for (const batch of believedHeaders(fs, file.path, () => end)) end += batch.sizeInBytes
   if (isZero(file, end, Math.min(end + PROBED_BYTES, size))) return end
-  // Only a walk that reads all the zeros gets past damage.
+  // Other bytes follow, which are damage. Only a full walk, which reads all the zeros, finds the
+  // batches after it.
   findSegmentEnd(segment, {
     read: 'headers',
     visit: (batch, position) => (end = position + batch.sizeInBytes),
