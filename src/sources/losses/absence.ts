@@ -1,21 +1,37 @@
+/**
+ * Describes a range of offsets that a log lacks, and words it for the user. The range's `fate` is
+ * `lost` if files prove that the log had the records, `removed` if retention or compaction explains
+ * it, and `unknown` otherwise. Its `evidence` names the fact that decided this
+ * (storage/segments/loss-rules.ts).
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { offsetsAre } from '../finding.ts'
 import { type FileSystem, hasMounts, refillHint, type Verdict } from '../../storage/index.ts'
 import { findGzipped, gunzipHint } from './gzipped-segments.ts'
 
-/** The offsets from `from` on and below `to`. */
+/** A range of offsets that includes `from` and excludes `to`. */
 export interface OffsetSpan {
   readonly from: bigint
   readonly to: bigint
 }
 
-/** Offsets that no segment of a log has, as `MissingOffsets` judges them. */
+/** A range of offsets that no segment of a log has, with the verdict of `MissingOffsets` on it. */
 export interface Absence extends OffsetSpan, Omit<Verdict, 'evidence'> {
-  /** Only `OmittedOffsets` gives `mirror`. */
+  /**
+   * The fact on which the verdict rests. `mirror` comes only from `OmittedOffsets`
+   * (sources/losses/mirror-gaps.ts).
+   */
   readonly evidence: Verdict['evidence'] | 'mirror'
+  /**
+   * Whether the offsets lie before the first segment, between two segments, or after the last
+   * batch.
+   */
   readonly where: 'start' | 'between' | 'end'
-  /** Its segment was gzipped in place: see {@link findGzipped}. */
+  /**
+   * The file name or pattern to give to `gunzip`, if a segment with these offsets was gzipped in
+   * place. See {@link findGzipped}.
+   */
   readonly gzipped?: string
 }
 
@@ -44,7 +60,7 @@ const REASONS: Readonly<Record<Absence['evidence'], string>> = {
 
 const GZIPPED_REASON = 'a segment with them is gzipped, and a broker would not read it'
 
-/** Such as `offsets 5 to 9 are lost from orders-0: …`. */
+/** Words an absence, such as `offsets 5 to 9 are lost from orders-0: …`. */
 export function absenceText(absence: Absence, name?: string): string {
   const { from, to } = absence
   const what = fateText(absence)
@@ -52,7 +68,7 @@ export function absenceText(absence: Absence, name?: string): string {
   return `${offsetsAre(from, to - 1n, what)}${name === undefined ? '' : ` from ${name}`}: ${reason}`
 }
 
-/** What the offsets are, such as `possibly lost`. */
+/** Words the fate of the offsets, such as `possibly lost`. */
 export function fateText({ fate, evidence, gzipped }: Absence): string {
   if (evidence === 'chosen' || gzipped !== undefined) return 'absent'
   return fate === 'unknown' ? 'possibly lost' : fate
@@ -62,13 +78,16 @@ export function reasonOf({ evidence, gzipped }: Pick<Absence, 'evidence' | 'gzip
   return gzipped === undefined ? REASONS[evidence] : GZIPPED_REASON
 }
 
-/** Adds to an absence whether gzipped segments explain it. */
+/** Returns the absence with `gzipped` set if a gzipped segment has some of its offsets. */
 export function withGzipped(log: Parameters<typeof findGzipped>[0], absence: Absence): Absence {
   const gzipped = absence.fate === 'removed' ? undefined : findGzipped(log, absence)
   return gzipped === undefined ? absence : { ...absence, gzipped }
 }
 
-/** The hint for an absence that needs no replica. */
+/**
+ * Words the hint for an absence that can be repaired without a replica, which is so for a gzipped
+ * segment. Returns undefined for any other.
+ */
 export function findOwnHint(
   dir: string,
   { gzipped }: Pick<Absence, 'gzipped'>,
@@ -76,13 +95,17 @@ export function findOwnHint(
   return gzipped === undefined ? undefined : gunzipHint(dir, gzipped)
 }
 
-/** {@link absenceText} for a note, which has no hint of its own. */
+/** Words an absence as a note. A note has no separate hint, so the hint is appended to the text. */
 export function absenceNote(absence: Absence, dir: string): string {
   const hint = findOwnHint(dir, absence)
   return absenceText(absence, dir) + (hint === undefined ? '' : `; ${hint}`)
 }
 
-/** The part of an absence that a command has to report, if it was asked for the offsets from `from` on and below `to`. */
+/**
+ * Returns the part of an absence that a command must report if it reads the offsets from `from` up
+ * to `to`, which is excluded. Returns none if the ranges do not overlap, or if the offsets were
+ * removed on purpose.
+ */
 export function reportedPart(
   absence: Absence | undefined,
   { from = 0n, to }: { readonly from?: bigint | undefined; readonly to?: bigint | undefined } = {},
@@ -93,12 +116,16 @@ export function reportedPart(
   return first < end ? [{ ...absence, from: first, to: end }] : []
 }
 
-/** A partition directory as the user wrote it. Nothing in a bucket or an archive can be repaired. */
+/** A partition directory as the user wrote it, and its file system. */
 interface Shown {
   readonly shown: string
   readonly fs: FileSystem
 }
 
+/**
+ * Creates the error for lost offsets. The hint on repairing them is left out for a bucket or an
+ * archive, where nothing can be repaired, and for offsets that a mirror has missed.
+ */
 export function lossError({ shown, fs }: Shown, absence: Absence): KafkatsError {
   const hint = findOwnHint(shown, absence)
   return new CorruptBatchError(absenceText(absence, shown), {

@@ -6,11 +6,13 @@ import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
 import { markGap } from './writer-losses.ts'
 
 /**
- * Gives an adopted copy an empty segment, as the cleaner leaves it, for each gap that would count as lost only in the copy. The new
- * log directory has neither the earlier configs of a topic nor the checkpoints of its other replicas, which explained the gap.
+ * After an adoption, marks each gap between segments that would count as lost in the copy although
+ * it does not in the source. The mark is an empty segment, like one that the cleaner leaves. It is
+ * needed because the new log directory has neither the topic's earlier configs nor the checkpoints
+ * of its other replicas, which explained the gap.
  *
- * @param sources by the name of their copy
- * @param acceptLoss the gaps that are lost in the source are marked too
+ * @param sources the source partitions, keyed by the directory name of their copies
+ * @param acceptLoss whether the gaps that are lost in the source are marked too
  */
 export function markUnprovenGaps(
   {

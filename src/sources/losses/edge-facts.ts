@@ -1,4 +1,9 @@
-/** Finds the offsets that a log once had before its first segment and after its last batch, and what shows that. */
+/**
+ * Finds the offsets that a log once had before its first segment or after its last batch, and
+ * gathers the evidence for them. The evidence comes from the expected log, which is the log as its
+ * side files describe it (sources/locate/former-log.ts). storage/segments/loss-rules.ts then judges
+ * whether the offsets are lost.
+ */
 import { basename, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -20,7 +25,11 @@ import type { LogPlace, PartitionDir } from '../locate/log-place.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 import { hasRemoteOffsets, isInSync, topicOf } from './replica-facts.ts'
 
-/** Retention removes the indexes of a segment, and its leader epochs. If they are still there, the log began earlier. */
+/**
+ * Returns the offsets before the first segment that the side files still describe, or undefined if
+ * there are none. Retention removes a segment's indexes and leader epochs, so if they remain,
+ * something else has removed the segment.
+ */
 export function findEarlierStart(
   log: LogPlace,
   former: FormerLog,
@@ -41,7 +50,7 @@ export function findEarlierStart(
     from: isListed ? listed : indexed,
     to,
     isIndexed: indexed < to,
-    // A snapshot may replace the start of the metadata log.
+    // The metadata log is excluded, because a KRaft snapshot may replace its start.
     isCheckpointed:
       root !== undefined && isLivePartitionFolder(basename(dir)) && topicOf(log) !== METADATA_TOPIC,
     hasSnapshot: former.snapshots.includes(to),
@@ -49,8 +58,11 @@ export function findEarlierStart(
 }
 
 /**
- * A follower that is behind has nothing that names a later offset.
- * @param hasBadBytes bytes that are no batch follow `end`
+ * Returns the offsets from `end` on that the side files and checkpoints say the log once had, or
+ * undefined if there are none. A follower that is merely behind has no file that names a later
+ * offset.
+ * @param end the offset after the last intact batch
+ * @param hasBadBytes whether bytes that are not a batch follow that batch
  */
 export function findLaterEnd(
   log: PartitionDir,
@@ -63,6 +75,8 @@ export function findLaterEnd(
   const lostBase = former.lostBases.findLast((base) => base >= end)
   const isDamaged = hasBadBytes || lostBase !== undefined
   const [flushed = 0n, committed = flushed] = [recoveryPoint ?? highWatermark, highWatermark]
+  // `byBoth` is the offset that both checkpoints have reached. `byOne` is the offset that at least
+  // one has reached, or the recovery point after a clean shutdown.
   const byBoth = lowest(flushed, committed)
   const byOne = cleanShutdown ? flushed : highest(flushed, committed)
   const isCommitted = !cleanShutdown && committed > end
@@ -94,8 +108,10 @@ export function findLaterEnd(
 }
 
 /**
- * A follower that cuts a log inside a batch removes the whole batch, and still closes the log at the offset that it was to be cut
- * at. That leaves all files of the last segment and a snapshot at that offset, but none where a later segment began.
+ * Whether the log looks as if a follower had truncated it inside a batch. Such a truncation removes
+ * the whole batch, but the log is still closed at the requested offset. That leaves all files of
+ * the last segment and a producer snapshot at that offset, but no snapshot at the end, where a
+ * later segment would have begun.
  *
  * Kafka: LocalLog.truncateTo
  */
@@ -110,7 +126,10 @@ function looksCut(
   return [...names, snapshotFileName(closedAt)].every((name) => fs.exists(join(dir, name)))
 }
 
-/** Whether a snapshot has a producer whose last batch reaches an offset. */
+/**
+ * Whether the producer snapshot at the offset `snapshot` has a producer whose last batch ends at or
+ * after `offset`.
+ */
 export function hasProducerFrom({ fs, dir }: FormerLog, snapshot: bigint, offset: bigint): boolean {
   const producers = ifIntact(() => readSnapshotFile(fs, join(dir, snapshotFileName(snapshot))))
   return producers?.some(({ lastOffset }) => lastOffset >= offset) === true

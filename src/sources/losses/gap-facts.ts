@@ -1,3 +1,13 @@
+/**
+ * Gathers the evidence on a gap between two segments of a log, from which
+ * storage/segments/loss-rules.ts decides whether compaction has removed the offsets or a segment is
+ * lost. That file defines the fields of `GapFacts`. The evidence comes from the expected log, which
+ * is the log as its side files describe it (sources/locate/former-log.ts).
+ *
+ * A pass is one run of the log cleaner over a partition. A segment is rewritten if records were
+ * removed from within it. A mark is an empty segment or an added marker by which kafkats has
+ * recorded that a gap was accepted.
+ */
 import { dirname, join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countUpTo, lastUpTo } from '../../base/collections/count-while.ts'
@@ -23,12 +33,15 @@ import { hasProducerFrom } from './edge-facts.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 import { findCleanerLimit } from './repeated-key.ts'
 
-/** A few records in a row are no sign that the cleaner has been absent, so the segments beyond a short one count as nearby too. */
+/**
+ * The number of offsets on each side of a gap that count as nearby. A few consecutive records do
+ * not show that the cleaner has not been there, so the search continues past short segments.
+ */
 const NEARBY_OFFSETS = 100n
 
 type Nearby = Pick<GapFacts, 'isNearRewritten' | 'otherGapCount'>
 
-/** Reads what the files of a log show of its gaps between segments. Each segment is probed once. */
+/** Examines the files of one log for evidence on its gaps. Each segment is probed only once. */
 export class GapEvidence {
   readonly #former: FormerLog
   readonly #lastRewritten: bigint
@@ -37,7 +50,10 @@ export class GapEvidence {
   #lastCleaned: bigint | undefined
   #emptied: bigint | undefined
 
-  /** @param lastRewritten see `MissingOffsetsOptions` */
+  /**
+   * @param lastRewritten the base offset of the last rewritten segment, if the caller knows it.
+   * Later segments are not probed.
+   */
   constructor(former: FormerLog, lastRewritten = MAX_INT64) {
     this.#former = former
     this.#lastRewritten = lastRewritten
@@ -55,7 +71,10 @@ export class GapEvidence {
     return backupDir === undefined || isRewrittenSegment(fs, backupDir, base)
   })
 
-  /** Whether the cleaner has worked on the segment of an offset. It takes the segments in their order, so a later one shows that too. */
+  /**
+   * Whether the cleaner has worked on the segment that contains `offset`. The cleaner processes
+   * segments in order, so a later rewritten segment proves that too.
+   */
   isCleanedAt(offset: bigint): boolean {
     const { bases, compactedBelow } = this.#former
     if (offset < compactedBelow) return true
@@ -63,7 +82,11 @@ export class GapEvidence {
     return this.#lastCleaned >= this.segmentOf(offset)
   }
 
-  /** The backup that has a segment as it was before `erase` gave it its present size. */
+  /**
+   * Returns the backup directory that has a segment as it was before `kafkats erase` rewrote it, so
+   * that an erasure is not taken for compaction. Returns undefined if no erasure gave the segment
+   * its present size.
+   */
   #backupBeforeErasures(name: string): string | undefined {
     const { fs, dir } = this.#former
     this.#erasures ??= backupsOf(fs, dir)
@@ -79,7 +102,10 @@ export class GapEvidence {
 
   readonly endOf = memoized((base: bigint) => segmentEndOf(this.#former.fs, this.#former.dir, base))
 
-  /** The base offset of the segment in which an offset belongs; -1 before the first. */
+  /**
+   * Returns the base offset of the segment in which an offset belongs, or -1 for an offset before
+   * the first segment.
+   */
   segmentOf(offset: bigint): bigint {
     const { bases } = this.#former
     return bases[countUpTo(bases, offset) - 1] ?? -1n
@@ -105,6 +131,10 @@ export class GapEvidence {
     }
   }
 
+  /**
+   * Whether an index names offsets in the gap. It may be the index of a missing segment, or that of
+   * the segment before the gap.
+   */
   isIndexed({ from, to }: OffsetSpan): boolean {
     const former = this.#former
     const { fs, dir, lostBases } = former
@@ -114,29 +144,32 @@ export class GapEvidence {
     const segment = this.segmentOf(from)
     const indexed = former.indexedBeyond(segment, from)
     if (indexed === undefined || indexed > to) return false
-    // A broker may have appended since the caller looked, so the end is read again.
+    // A broker may have appended since the caller looked, so the segment's end is read again.
     return (segmentEndOf(fs, dir, segment)?.nextOffset ?? to) <= from
   }
 
   /**
    * Whether a gap is an empty segment that an unfinished pass may have left. The cleaner replaces
-   * the segments in their order, and moves its checkpoint only after the last.
+   * the segments in order, and moves its checkpoint only after the last one.
    */
   mayBeInPass(
     gap: OffsetSpan,
     facts: Pick<GapFacts, 'checkpoint' | 'emptySegment' | 'lacksCheckpointFile'>,
   ): boolean {
-    // Kafka's cleaner creates its file when it starts.
+    // Kafka's cleaner creates its checkpoint file when it starts, so no pass has run if that file
+    // is missing.
     if (facts.emptySegment === 'none' || facts.lacksCheckpointFile) return false
-    // A segment that the cleaner has merged into this one would have lost its snapshot.
+    // A segment that the cleaner had merged into this one would have lost its producer snapshot.
     if (facts.checkpoint === 'in' && (this.#former.cleanedTo ?? 0n) > gap.from) return false
     return this.#mayBeEmptied(gap)
   }
 
   /**
-   * Whether the files show that the cleaner has passed a gap at the end of a segment. A snapshot in
-   * it may then be one that a restart has left inside that segment.
-   * @param wasLeader the log has not copied the work of another replica's cleaner
+   * Whether the files show that the cleaner has already gone past a gap at the end of a segment. A
+   * producer snapshot in the gap may then be one that a restart left inside that segment, and
+   * proves no loss.
+   * @param facts.wasLeader whether this replica wrote the offsets itself, so that it has not copied
+   * the work of another replica's cleaner
    */
   isPassed(
     { from, to }: OffsetSpan,
@@ -149,8 +182,9 @@ export class GapEvidence {
       sizeOf(logFileName(base, DELETED_SUFFIX)) > sizeOf(logFileName(base))
     const isReplaced = (old: bigint): boolean =>
       old >= cleanedTo && (old === base ? wasLarger() : old > base && old < to)
-    // The cleaner takes the segments in their order. It writes a `.cleaned` file, renames that to `.swap`, and renames the segments
-    // that it replaces to `.deleted`. Those below the checkpoint may be left from an earlier pass.
+    // The cleaner processes the segments in order. It writes a `.cleaned` file, renames that to
+    // `.swap`, and renames the segments that it replaces to `.deleted`. Deleted files below the
+    // checkpoint may be left from an earlier pass.
     if (cleanerLogs.cleaned.some((each) => each >= to)) return true
     if (cleanerLogs.swapped.some((each) => each >= base)) return true
     if (cleanerLogs.deleted.some(isReplaced)) return true
@@ -160,9 +194,10 @@ export class GapEvidence {
   }
 
   /**
-   * Whether the files of a running or interrupted pass explain a gap in a topic that no config calls
-   * compacted. A broker's default may compact it, and no checkpoint shows that before the first pass
-   * ends. Other work leaves such files too, so the gap must also look like the cleaner's.
+   * Whether the files of a running or interrupted pass explain a gap in a topic that is not
+   * configured as compacted. A default in the broker's own configuration may still compact it, and
+   * no checkpoint shows that before the first pass ends. Other operations leave such files too, so
+   * the gap must also look like the cleaner's work.
    */
   isInFirstPass(gap: OffsetSpan): boolean {
     const { fs, storedFs, dir, bases, cleanerLogs } = this.#former
@@ -178,24 +213,30 @@ export class GapEvidence {
       this.segmentOf(base) === base &&
       formerSizeOf(base) >= Math.max(1, sizeOf(base))
     const base = this.segmentOf(gap.from)
-    // A segment stays until its cleaned copy has become a `.swap` file.
+    // The cleaner keeps a segment until its cleaned copy has become a `.swap` file, so a `.cleaned`
+    // file without its segment means a loss.
     if (cleaned.some((each) => each > base && each < gap.to && !deleted.includes(each)))
       return false
     const done = [...swapped, ...deleted.filter(isReplaced)]
     const hasMerged = deleted.some((each) => each > base && each < gap.to)
     if (done.includes(base) && formerSizeOf(base) > sizeOf(base)) return true
     if (hasMerged && (swapped.includes(base) || deleted.includes(base))) return true
-    // The cleaner takes the segments in their order, and the files that it has replaced go after a minute.
+    // The cleaner processes the segments in order, and the files that it has replaced are deleted
+    // after a minute. Its files at a later offset therefore show that it has been here.
     if (![...done, ...cleaned].some((each) => each >= gap.to)) return false
     if (base === gap.from && this.#isEmpty(base)) return this.#mayBeEmptied(gap)
     const hasRemoved = this.isCleanedAt(bases[0] ?? base) || this.#lastEmptied() >= 0n
     return hasRemoved && this.#mayHaveReached(gap.from)
   }
 
-  /** The base offset of the last segment that the cleaner may have emptied; -1 without one. */
+  /**
+   * Returns the base offset of the last segment that the cleaner may have emptied, or -1 if there
+   * is none.
+   */
   #lastEmptied(): bigint {
     const { bases } = this.#former
-    // Only the first empty segment beyond the cleaner's limit costs a search.
+    // Once the cleaner's limit is known, the empty segments beyond it are skipped, so only the
+    // first of them costs a search for keys.
     const limit = (): bigint => (this.#cleanerLimit < 0n ? MAX_INT64 : this.#cleanerLimit)
     const isEmptied = (from: bigint, at: number): boolean => {
       const to = bases[at + 1]
@@ -206,8 +247,9 @@ export class GapEvidence {
   }
 
   /**
-   * Whether an empty segment is as the cleaner leaves it: its indexes are empty too, and its snapshot is untouched. An empty
-   * snapshot shows that something else has emptied the files.
+   * Whether an empty segment looks as the cleaner leaves it: its indexes are empty too, and its
+   * producer snapshot is untouched. An empty snapshot shows that something else has emptied the
+   * files.
    * @param gap the offsets of an empty segment
    */
   #mayBeEmptied({ from, to }: OffsetSpan): boolean {
@@ -219,16 +261,20 @@ export class GapEvidence {
       (sizeOf(name + SWAP_SUFFIX) ?? sizeOf(name)) === 0
     if (![offsetIndexFileName(from), timeIndexFileName(from)].every(isEmptyIndex)) return false
     if (sizeOf(snapshotFileName(from)) === 0) return false
-    // The records that replace those of the gap lie below the active segment, unless a truncation
-    // is removing them. That begins with the cleaner's checkpoint and the later snapshots.
+    // The records that supersede those of the gap must lie in a later closed segment, unless a
+    // truncation is removing them. A truncation first lowers the cleaner's checkpoint and removes
+    // the later snapshots.
     const lastKept = bases.findLast((base) => base !== bases.at(-1) && !this.#isEmpty(base))
     if ((lastKept ?? from) < to && (snapshots.at(-1) ?? to) >= to) return false
     return this.#mayHaveReached(from)
   }
 
-  /** False if a key that the cleaner would have removed on its way to the offset is still there. */
+  /**
+   * Whether the cleaner may have reached `offset`. It cannot have if a record that it would have
+   * removed on its way is still there.
+   */
   #mayHaveReached(offset: bigint): boolean {
-    // A running cleaner may have gone on since the last search.
+    // The search is repeated because a running cleaner may have advanced since the last one.
     if (this.#cleanerLimit < offset)
       this.#cleanerLimit = findCleanerLimit(this.#former) ?? MAX_INT64
     return this.#cleanerLimit >= offset
@@ -249,7 +295,10 @@ export class GapEvidence {
     return cleanedTo >= from && lastUpTo(snapshots, cleanedTo) === cleanedTo ? 'in' : 'before'
   }
 
-  /** The snapshot of a segment that is still there says nothing of a missing one. */
+  /**
+   * Classifies the last producer snapshot inside a gap. A snapshot at the base offset of an
+   * existing segment says nothing about a missing one.
+   */
   #snapshotIn({ from, to }: OffsetSpan): GapFacts['snapshot'] {
     const { snapshots, cleanedTo } = this.#former
     const last = snapshots[countUpTo(snapshots, to - 1n) - 1] ?? -1n
@@ -258,7 +307,11 @@ export class GapEvidence {
     return last > first || hasProducerFrom(this.#former, to, first) ? 'naming' : 'at-start'
   }
 
-  /** The segments below the cleaner's checkpoint do not count, because they tell nothing of how far it has got since. */
+  /**
+   * Looks for signs of the cleaner on both sides of a gap: rewritten segments, and other gaps.
+   * Segments below the cleaner's checkpoint are ignored, because they do not show how far it has
+   * advanced since.
+   */
   #nearby({ from, to }: OffsetSpan): Nearby {
     const { bases, cleanedTo = 0n } = this.#former
     let [isNearRewritten, otherGapCount] = [false, 0]
@@ -281,6 +334,10 @@ export class GapEvidence {
     return { isNearRewritten, otherGapCount }
   }
 
+  /**
+   * Whether the segment at this position in `bases` is followed by a gap that no index and no
+   * producer snapshot names.
+   */
   readonly #hasUnnamedGapAfter = memoized((at: number): boolean => {
     const [base, to] = [this.#former.bases[at], this.#former.bases[at + 1]]
     const end = base === undefined || to === undefined ? undefined : this.endOf(base)

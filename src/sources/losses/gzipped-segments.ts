@@ -1,4 +1,7 @@
-/** Finds the segments that somebody has gzipped in place, whose offsets no replica has to supply. */
+/**
+ * Finds the segments that somebody has gzipped in place. Their offsets look lost, but `gunzip`
+ * brings them back without a replica.
+ */
 import { sep } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -8,8 +11,9 @@ import { type FileSystem, hasMounts, logFileName, parseFileName } from '../../st
 const GZIP_SUFFIX = '.gz'
 
 /**
- * What `gunzip` has to be given in a partition directory, if a gzipped segment has some of the
- * offsets of a range: the name of one file, or a pattern.
+ * If a gzipped segment in the partition directory has some of the offsets from `from` up to `to`
+ * (excluded), returns the argument for `gunzip`: the name of one file, or a pattern. Otherwise
+ * returns undefined.
  */
 export function findGzipped(
   { fs, dir }: { readonly fs: FileSystem; readonly dir: string },
@@ -36,7 +40,10 @@ export function hasGzipped(names: readonly string[]): boolean {
   return names.some((name) => name.endsWith(GZIP_SUFFIX))
 }
 
-/** @param gzipped a result of {@link findGzipped} */
+/**
+ * Words the hint that tells the user to decompress the segments.
+ * @param gzipped a result of {@link findGzipped}
+ */
 export function gunzipHint(dir: string, gzipped: string): string {
   const shown = shellQuoted(dir.replace(/^-/, './-').replace(/[/\\]$/, ''))
   return `"gunzip ${shown}${sep}${gzipped}" puts the records back`

@@ -1,15 +1,20 @@
-/** Opening a log removes the indexes and snapshots that have no segment. Those that prove a loss can be kept. */
+/**
+ * Opening a log for writing removes the indexes and producer snapshots that have no segment. This
+ * file selects those that prove a loss of records, so that they can be kept and later readers still
+ * report the loss.
+ */
 import { firstAbove } from '../../base/collections/count-while.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
 
 /**
- * The offsets in the names of the files that prove a loss before the last segment. Without them a
- * program would rebuild its state from the other records. A program's word that it compacts the log
- * does not count here, because the next reader will not have it.
+ * Returns the offsets in the names of the files that prove a loss before the last segment, or
+ * undefined if the log cannot be examined. Without those files, a program would rebuild its state
+ * from the remaining records without noticing the loss. A program's claim that it compacts the log
+ * (`isCleaned`) is ignored here, because the next reader will not have that information.
  *
- * @param known from a caller that has judged the same log
+ * @param known the missing offsets of the same log, if the caller has already determined them
  */
 export function proofToKeep(
   { fs, dir, node, isCleaned }: PartitionDir,

@@ -1,4 +1,7 @@
-/** The partitions whose whole directory a writer would give up. */
+/**
+ * Finds the partitions whose whole directory is lost, for writers. A writer that continues without
+ * such a partition gives up its records, and needs the user's consent for that.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import {
   checkpointedName,
@@ -13,14 +16,20 @@ import { Source } from '../locate/source.ts'
 import { type LostLog, lostLogs } from './loss-report.ts'
 import { checkpointedEnd } from './lost-partitions.ts'
 
-/** The chosen ones of a source. A broker fetches a replica again that is out of sync, so that is not among them. */
+/**
+ * Returns the chosen partitions of a source whose directories are lost. An out-of-sync replica is
+ * left out, because its broker fetches it again.
+ */
 export function lostDirectories({ fs, named, clusters, chooses }: Source): LostLog[] {
   return lostLogs({ fs, named, clusters, allReplicas: true }, chooses).filter(
     ({ isOutOfSync }) => isOutOfSync !== true,
   )
 }
 
-/** What the partition at a path that does not exist has lost. */
+/**
+ * Returns the loss of the partition at a path that does not exist. Returns undefined if nothing
+ * proves that it had records.
+ */
 export function findLostDirectory({
   fs,
   dir,
@@ -35,7 +44,10 @@ export function findLostDirectory({
   return lost && { ...lost, path }
 }
 
-/** Takes a partition out of the checkpoints, as a broker does when it deletes one. The caller has locked the log directory. */
+/**
+ * Removes a partition from the checkpoints of its log directory, as a broker does when it deletes
+ * one. The caller must have locked the log directory.
+ */
 export function forgetPartition(fs: FileSystem, dir: string): void {
   const [root, name] = [dirname(resolve(dir)), basename(dir)]
   for (const path of ROOT_CHECKPOINTS.map((file) => join(root, file))) {

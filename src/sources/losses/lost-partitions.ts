@@ -1,3 +1,7 @@
+/**
+ * Finds the replicas that a node has lost entirely, by comparing its partition directories with its
+ * metadata log and its checkpoints.
+ */
 import { basename, join, resolve } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -25,23 +29,35 @@ import {
 
 /** A replica that had records, and whose directory is gone or has no segment. */
 export interface LostPartition {
-  /** Where the directory belongs. */
+  /** The path at which the directory belongs. */
   readonly path: PartitionPath
-  /** No lost record lies below it. The log may have begun later, because Kafka checkpoints no log start at which a segment begins. */
+  /**
+   * A lower bound for the lost offsets. The log may have begun later, because Kafka does not
+   * checkpoint a log start offset at which a segment begins.
+   */
   readonly firstOffset: bigint
-  /** The last offset that the checkpoints prove. After a crash the log may have been longer. */
+  /**
+   * The last offset that the checkpoints prove, which is included. After a crash, the log may have
+   * been longer.
+   */
   readonly lastOffset: bigint
-  /** Undefined with ZooKeeper. */
+  /** The topic id, which is undefined in ZooKeeper mode. */
   readonly topicId: string | undefined
   /** The other brokers that are known to have a replica. */
   readonly otherReplicas: readonly number[]
-  /** Whether a clean election can make it leader. The metadata log of a crashed node cannot tell whether the ISR has shrunk since. */
+  /**
+   * Whether a clean election can make this replica the leader. It is `unknown` if only the metadata
+   * log of a crashed node is available, because the ISR may have shrunk since.
+   */
   readonly election: 'eligible' | 'ineligible' | 'unknown'
 }
 
 export type PartitionFilter = (partition: TopicPartition) => boolean
 
-/** The lost replicas in the log directories of a `Source`. In a cluster, other nodes may have their records. */
+/**
+ * Returns the lost replicas in the log directories of a `Source`. In a cluster, other nodes may
+ * still have their records.
+ */
 export function lostPartitions(
   source: {
     readonly fs: FileSystem
@@ -64,10 +80,12 @@ export function lostPartitions(
 }
 
 /**
- * The replicas that a node has lost: the metadata log places them in its named log directories, whose checkpoints prove that they
- * had records. Checkpoints alone prove nothing, because they outlast a partition that was deleted or moved.
+ * Returns the replicas that a node has lost: the metadata log places them in its named log
+ * directories, whose checkpoints prove that they had records. Checkpoints alone prove nothing,
+ * because their entries outlast a partition that was deleted or moved.
  *
- * @param cluster has the newest metadata, if other nodes are named too; it stands in where the node's own is gone or damaged
+ * @param cluster the layout with the newest metadata, if other nodes are named too. It is used
+ * where the node's own metadata is gone or damaged.
  */
 export function lostPartitionsOf(
   { roots, node }: NodePaths,
@@ -93,9 +111,11 @@ export function lostPartitionsOf(
 }
 
 /**
- * With ZooKeeper no file says which partitions belong here, so both checkpoints must still list one.
- * A broker takes a partition out of its recovery points as soon as it deletes or moves it. Older
- * releases leave the very last one of a log directory there, so that one alone proves nothing.
+ * Returns the lost replicas of a node in ZooKeeper mode. There no file says which partitions belong
+ * to the node, so both the recovery point and the high watermark of a partition must still be
+ * checkpointed. A broker removes a partition's recovery point as soon as it deletes or moves the
+ * partition. Older releases fail to do that for the very last partition of a log directory, so that
+ * entry alone proves nothing.
  *
  * Kafka: LogManager.asyncDelete
  */
@@ -103,7 +123,7 @@ function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter
   const { fs } = node
   if (node.metadata.found !== undefined) return []
   const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
-  // A directory that is being deleted or was set aside counts too.
+  // A directory with a suffix such as `-delete` or `-stray` counts as present too.
   const present = new Set(roots.flatMap(({ partitions }) => partitions.map(nameOf)))
   return roots.flatMap((root) => {
     if (!isOfZooKeeper(fs, root.dir)) return []
@@ -125,15 +145,24 @@ function lostWithZooKeeper({ roots, node }: NodePaths, isWanted: PartitionFilter
   })
 }
 
-/** The only replica of a partition, which is gone together with the checkpoints of its end. */
+/**
+ * The only replica of a partition, which is gone together with the checkpoint entries that would
+ * show its end.
+ */
 export interface VanishedPartition extends TopicPartition {
-  /** Where the directory belongs. */
+  /** The path at which the directory belongs. */
   readonly path: PartitionPath
-  /** Its checkpoint shows that the partition was written to. Undefined if an empty disk has replaced the whole log directory. */
+  /**
+   * The checkpointed log start offset, which proves that the partition was written to. Undefined if
+   * an empty disk has replaced the whole log directory.
+   */
   readonly logStartOffset: bigint | undefined
 }
 
-/** Nothing names the offsets of these, so they fail only those who would start from the empty partition: `verify` and `restore`. */
+/**
+ * Returns the vanished partitions of a node. No file names their offsets, so they are an error only
+ * for `verify` and `restore`, after which the partition would be used as an empty one.
+ */
 export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartition[] {
   const vanished = node
     .absentPartitions()
@@ -153,7 +182,10 @@ export function vanishedPartitionsOf({ roots, node }: NodePaths): VanishedPartit
   return stillLost(vanished, { roots, node })
 }
 
-/** A running broker may have deleted, moved or created a partition since the metadata was read, so a loss is looked at a second time. */
+/**
+ * Reads the metadata and the directories again, and keeps only the losses that are confirmed. A
+ * running broker may have deleted, moved or created a partition since the first reading.
+ */
 function stillLost<T extends { readonly path: PartitionPath }>(
   lost: readonly T[],
   { roots, node }: NodePaths,
@@ -177,12 +209,16 @@ function stillLost<T extends { readonly path: PartitionPath }>(
       (before.topicId !== after?.topicId || !isPlaced)
     )
       return false
-    // Deleting a topic removes its recovery point at once, and its high watermark only later. It may be created again by then.
+    // Deleting a topic removes its recovery point at once, and its high watermark only later. The
+    // topic may have been created again by then.
     return rootStateOf(path)?.recoveryPoint !== undefined || !isLogInUse(fs, dir, root)
   })
 }
 
-/** The paths at which an absent partition may belong. @param directory the log directory that it is assigned to, if that is known */
+/**
+ * Returns the paths at which an absent partition may belong.
+ * @param directory the log directory to which the partition is assigned, if that is known
+ */
 function placesOf(
   name: string,
   directory: string | undefined,
@@ -193,7 +229,10 @@ function placesOf(
     .map(({ dir, shown }) => partitionPath(node.fs, join(dir, name), join(shown, name), node))
 }
 
-/** The partition at a path that does not exist, if the checkpoints beside it say that it had records. */
+/**
+ * Returns the partition at a path that does not exist, if the checkpoints of its log directory say
+ * that it had records. Otherwise returns undefined.
+ */
 export function findGonePartition(path: string, fs: FileSystem): PartitionPath | undefined {
   if (!isLivePartitionFolder(basename(path)) || fs.exists(path)) return undefined
   const found = partitionPath(fs, resolve(path), path)
@@ -232,7 +271,10 @@ function lossAt(
   }
 }
 
-/** The offset that the checkpoints of its log directory prove a log to have reached. */
+/**
+ * Returns the offset that a log has reached according to the checkpoints of its log directory, or 0
+ * if they do not list it.
+ */
 export function checkpointedEnd(path: PartitionPath): bigint {
   const { recoveryPoint, highWatermark } = rootStateOf(path) ?? {}
   return highest(0n, recoveryPoint, highWatermark)

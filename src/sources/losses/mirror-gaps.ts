@@ -1,4 +1,9 @@
-/** The offsets that a mirror lacks. Its state names some, and its logs have placeholders for the others. */
+/**
+ * Finds the offsets that a mirror lacks. A mirror is a log directory in which `kafkats mirror`
+ * keeps a copy of a cluster. It has a gap if the cluster deleted records before they were copied,
+ * or if it has lost files of its own. Its state file records some gaps, and its logs have
+ * placeholder batches, which contain no records, in the others.
+ */
 import { dirname, join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
@@ -26,12 +31,19 @@ import type { PartitionPath } from '../locate/resolve-path.ts'
 import { type Absence, type OffsetSpan, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
+/** The range in which gaps are searched for. `from` is included and `to` is excluded. */
 export interface GapRange {
   readonly from?: bigint | undefined
   readonly to?: bigint | undefined
-  /** A gap that follows a batch of this time is outside the range. */
+  /**
+   * The end of the range in time. A gap that follows a batch with this timestamp or a later one is
+   * outside the range.
+   */
   readonly endTimestamp?: bigint | undefined
-  /** The caller has seen a placeholder there. */
+  /**
+   * Set if the caller has seen a placeholder in the range, which makes the mirror's state be read
+   * again.
+   */
   readonly isFilled?: true
 }
 
@@ -39,25 +51,35 @@ const topicsOf = weaklyMemoized(
   ({ topics }: MirrorState) => new Map(topics.map((each) => [each.topic, each])),
 )
 
-/** The partitions of a log directory share its layout, so the state is read once for all of them. */
+/**
+ * Caches the state of each mirror. The partitions of a log directory share its layout, so the state
+ * is read once for all of them.
+ */
 const statesOf = weaklyMemoized((node: NodeLayout) =>
   memoized((root: string) => readMirrorState(node.fs, root)),
 )
 
-/** The state of the mirror that a partition is in; undefined outside of mirrors. */
+/**
+ * Returns the state of the mirror that contains a partition, or undefined if the partition is not
+ * in a mirror.
+ */
 export function mirrorAround({ root, node }: PartitionPath): MirrorState | undefined {
   return root === undefined || node === undefined ? undefined : statesOf(node)(root)
 }
 
-/** What a mirror has recorded of the topic of a partition. A stray directory is of an earlier topic. */
+/**
+ * Returns the mirror's recorded state of a partition's topic. Returns undefined outside a mirror,
+ * and for a `-stray` directory, which belongs to an earlier topic.
+ */
 export function mirroredTopicAt(partition: PartitionPath): MirroredTopicState | undefined {
   const state = isLivePartitionFolder(partition.name) ? mirrorAround(partition) : undefined
   return state && topicsOf(state).get(partition.topic)
 }
 
 /**
- * The offsets that an answer from a log lacks: those that its files show as missing, and in a mirror also those that the mirror has
- * missed or lost. Whoever checks or repairs the files asks {@link MissingOffsets}, because the latter are no fault of the files.
+ * The offsets that an answer from a log lacks: those that its files show to be missing, and in a
+ * mirror also those that the mirror has missed or lost. Code that checks or repairs files uses
+ * {@link MissingOffsets} instead, because a mirror's gaps are not a fault of its files.
  */
 export class OmittedOffsets extends MissingOffsets {
   readonly #partition: PartitionPath
@@ -93,7 +115,10 @@ export class OmittedOffsets extends MissingOffsets {
     return from === undefined ? own : this.#orRecorded(own, { from, where: 'end' })
   }
 
-  /** The runs of placeholders that reach into a range. This follows all headers of the range, but only in a mirror that may have gaps. */
+  /**
+   * Returns the runs of placeholder batches that overlap a range. This reads all batch headers in
+   * the range, but only in a mirror that may have gaps.
+   */
   filled(range: GapRange): Absence[] {
     const from = highest(this.#startOffset, range.from)
     if (from >= (range.to ?? from + 1n) || !this.#mayHavePlaceholders(range.isFilled === true))
@@ -114,15 +139,17 @@ export class OmittedOffsets extends MissingOffsets {
         else if (!isLater) runs.push({ from: baseOffset, to: lastOffset + 1n })
       }
     }
-    // Whoever reads the records reports the damage that keeps this walk from them.
+    // Damage that stops this walk is ignored here, and is reported by the reader of the records.
     ifIntact(walk)
     const gap = { where: 'between', fate: 'lost', evidence: 'mirror' } as const
     return runs.flatMap((run) => reportedPart({ ...run, ...gap }, { from: this.#startOffset }))
   }
 
   /**
-   * A mirror that has recorded no gap has copied its placeholders from a cluster, whose owner has accepted that loss. What Kafka Streams
-   * deletes of a repartition topic is needed by nobody.
+   * Whether placeholders in this partition may stand for records that the mirror has missed. A
+   * mirror that has recorded no gap has copied its placeholders from the cluster, whose owner has
+   * accepted that loss. Repartition topics are excluded, because nobody needs the records that
+   * Kafka Streams deletes from them.
    */
   #mayHavePlaceholders(isSeen: boolean): boolean {
     const { fs, root = '', topic } = this.#partition
@@ -138,7 +165,12 @@ export class OmittedOffsets extends MissingOffsets {
     return highest(this.former.logStartOffset, this.former.bases[0])
   }
 
-  /** What the state has of offsets that no segment has. The next run of a mirror removes the files that have proven their loss. */
+  /**
+   * Returns the losses that the mirror's state records within a range, merged into one absence,
+   * unless the files already prove a loss or there are none. In those cases it returns `own`, the
+   * verdict from the files. The state is needed because the mirror's next run removes the files
+   * that prove a loss.
+   */
   #orRecorded(
     own: Absence | undefined,
     { from, to, where }: Pick<Absence, 'from' | 'where'> & { readonly to?: bigint },
@@ -164,7 +196,10 @@ export class OmittedOffsets extends MissingOffsets {
   }
 }
 
-/** Tells whether a recorded loss still holds. `recover --from` brings the segment back, and leaves the mirror's state as it is. */
+/**
+ * Returns a function that says whether a loss which a mirror has recorded still exists. `recover
+ * --from` brings the segment back, but does not update the mirror's state.
+ */
 export function stillLostIn(
   fs: FileSystem,
   root: string,

@@ -1,4 +1,9 @@
-/** What the survey of a source finds in its mirrors. */
+/**
+ * Reports what the mirrors in a source lack, for the survey that precedes a command's work
+ * (sources/locate/survey.ts). A mirror is a log directory in which `kafkats mirror` keeps a copy of
+ * a cluster. The results are notes, or omissions, which mark the answer as incomplete and fail the
+ * command (sources/omission.ts).
+ */
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -35,7 +40,10 @@ function mirroredAmong(partitions: readonly PartitionPath[]): MirroredPaths[] {
   })
 }
 
-/** The sentences on all that the mirrors lack of some partitions, for a command that describes or changes their files. */
+/**
+ * Words the notes on all the records that mirrors lack of these partitions, for a command that
+ * describes or changes their files.
+ */
 export function mirrorGapNotes(partitions: readonly PartitionPath[]): string[] {
   const byRoot = Map.groupBy(mirroredAmong(partitions), ({ root }) => root)
   return [...byRoot].flatMap(([root, own]) => {
@@ -50,7 +58,10 @@ export function mirrorGapNotes(partitions: readonly PartitionPath[]): string[] {
   })
 }
 
-/** The omission for the topics that a mirror has never copied to their end, unless the range ends in what it has. */
+/**
+ * Returns one omission for the topics that a mirror has never copied to their end. A topic does not
+ * count if the range that is read ends within the copied part.
+ */
 export function unfinishedTopics(
   partitions: readonly PartitionPath[],
   reading: Reading,
@@ -73,7 +84,11 @@ function reachesEnd({ fs, dir, logNames }: PartitionPath, range: ReadRange): boo
   return endOffset > highest(base, segmentEndOf(fs, dir, base)?.nextOffset)
 }
 
-/** The omission of a table from a partition whose keys the mirror has not found to be the cluster's. Its records are still true. */
+/**
+ * Returns an omission if the mirror may have missed tombstones of a partition, and has not yet
+ * compared its keys with the cluster's. It applies only to a table of the latest value for each
+ * key, because the individual records are still correct.
+ */
 export function missedTombstones(path: PartitionPath): Omission[] {
   const { mayLackTombstones, uncheckedPartitions } = mirroredTopicAt(path) ?? {}
   if (mayLackTombstones !== true || uncheckedPartitions?.includes(path.partition) === false)
@@ -89,7 +104,10 @@ export function missedTombstones(path: PartitionPath): Omission[] {
   return [omissionOf(error, 'lost')]
 }
 
-/** An omission for each gap of a mirror in a range, for a command that takes logs without a pass over their records. */
+/**
+ * Returns an omission for each gap of a mirror in the range, for a command that copies logs without
+ * reading their records.
+ */
 export function gapOmissions(
   partitions: readonly PartitionPath[],
   { range = {}, otherwise }: Reading,
@@ -111,8 +129,10 @@ export function gapOmissions(
 }
 
 /**
- * The sentence on the gaps of which the state has only a time, and which the logs may not show either: the cluster has deleted the topic
- * while a run was behind, or the records before the first that the mirror got. Nothing proves that an answer lacks them.
+ * Words a note on the gaps for which the mirror's state has only a time and no offsets, and which
+ * the logs may not show either. The cluster has deleted either the topic while the mirror was
+ * behind, or the records before the first one that the mirror got. It is only a note, because
+ * nothing proves that the answer lacks them.
  */
 export function unplacedGapNotes(partitions: readonly PartitionPath[]): string[] {
   const states = mirroredAmong(partitions)

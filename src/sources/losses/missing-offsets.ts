@@ -1,3 +1,8 @@
+/**
+ * Finds the offsets that a log lacks before its first segment, between its segments and after its
+ * last batch, and decides whether they are lost. It compares the segments with the expected log,
+ * which is the log as its side files describe it (sources/locate/former-log.ts).
+ */
 import { resolve } from 'node:path'
 import { firstAbove, positionAmong } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -33,8 +38,9 @@ export interface MissingOffsetsOptions {
   /** The topic configs that the user gave. */
   readonly config?: ConfigProperties | undefined
   /**
-   * From a caller that has walked the whole log: the last segment from within which records were removed, or -1. Unlike a look at
-   * the headers, such a walk takes no false offset for a gap.
+   * The base offset of the last segment from within which records were removed, or -1 if there is
+   * none. A caller that has walked the whole log can give it. Unlike a look at the headers, such a
+   * walk does not mistake a damaged offset for a gap.
    */
   readonly lastRewritten?: bigint | undefined
 }
@@ -43,11 +49,13 @@ export interface MissingOffsetsOptions {
 export type SegmentEnds = ReadonlyMap<bigint, bigint>
 
 /**
- * The one place that decides whether offsets that no segment has are lost, removed or unknown. It gathers the facts, and
- * `loss-rules.ts` judges them. A gap inside a segment is never a loss, because no fault takes whole batches out of a file, and
- * `erase` leaves no other gaps.
+ * Decides whether offsets that no segment has are `lost`, `removed` on purpose, or of `unknown`
+ * fate. No other code makes this decision. This class gathers the facts, and
+ * storage/segments/loss-rules.ts judges them. A gap inside a segment is never a loss, because no
+ * fault takes whole batches out of a file, and `erase` leaves no other gaps.
  *
- * A broker may be writing unnoticed, so whatever looks like a loss is read a second time before it counts.
+ * A broker may be writing unnoticed, so the files are read a second time before an apparent loss is
+ * confirmed.
  */
 export class MissingOffsets {
   readonly #log: LogPlace
@@ -56,7 +64,10 @@ export class MissingOffsets {
   readonly #evidence: GapEvidence
   #knownPolicy: GapFacts['policy'] | undefined
   #hasGzipped: boolean | undefined
-  /** From the last listing of {@link #isInFirstPass}, and the time of the directory before it. */
+  /**
+   * The evidence from the last listing that {@link #isInFirstPass} made, and the directory's
+   * modification time before that listing.
+   */
   #relisted: { readonly mtimeMs: number | undefined; readonly evidence: GapEvidence } | undefined
   #ownPolicy: GapFacts['policy'] | undefined
 
@@ -77,14 +88,15 @@ export class MissingOffsets {
     this.#evidence = new GapEvidence(this.#former, options.lastRewritten)
   }
 
-  /** The files as they were listed, for a caller that reads the same log. */
+  /** The expected log from the first listing, for a caller that reads the same log. */
   get former(): FormerLog {
     return this.#former
   }
 
   /**
-   * All that is lost or unknown in a range, in order.
-   * @param ends from a caller that has walked the segments; otherwise the last batches of each are read
+   * Returns all lost and possibly lost offsets in a range, in offset order.
+   * @param ends the ends of the segments, if the caller has walked them. Otherwise the last batches
+   * of each segment are read.
    */
   within(range: Parameters<typeof reportedPart>[1] = {}, ends?: SegmentEnds): Absence[] {
     const { bases } = this.#former
@@ -99,7 +111,11 @@ export class MissingOffsets {
     return [this.atStart(), ...after].flatMap((each) => reportedPart(each, range))
   }
 
-  /** The offsets right before the segment that begins at an offset; undefined if none begins there. */
+  /**
+   * Judges the offsets that are missing directly before the segment with the base offset `to`.
+   * Returns undefined if there is no such segment or no gap, or if the previous segment ends in
+   * damage.
+   */
   before(to: bigint): Absence | undefined {
     const evidence = this.#evidence
     if (to === this.#former.bases[0]) return this.atStart()
@@ -108,7 +124,10 @@ export class MissingOffsets {
     return end?.isClean === true ? this.between({ from: end.nextOffset, to }) : undefined
   }
 
-  /** The offsets before the first segment, if the log began earlier. */
+  /**
+   * Judges the offsets before the first segment. Returns undefined unless the side files show that
+   * the log began earlier.
+   */
   atStart(): Absence | undefined {
     const log = this.#log
     const { config } = this.#options
@@ -121,8 +140,9 @@ export class MissingOffsets {
   }
 
   /**
-   * The offsets between the last batch of a segment and the next segment.
-   * @param isInReplica another replica with the same history has some of them
+   * Judges the gap between the last batch of a segment and the next segment. Returns undefined for
+   * an empty gap, and in a repair's backup.
+   * @param isInReplica whether another replica with the same history has some of the offsets
    */
   between(gap: OffsetSpan, isInReplica = false): Absence | undefined {
     const { to } = gap
@@ -131,7 +151,8 @@ export class MissingOffsets {
     const from = highest(gap.from, this.#localStart)
     if (from >= to) return { from: gap.from, to, where, fate: 'removed', evidence: 'log-start' }
     const files = this.#evidence.factsOf(gap)
-    // The metadata log may be large, so it is asked about the replicas only where that matters.
+    // The metadata log may be large, so the replicas are looked up in it only if they can affect
+    // the verdict.
     const isOnly = files.checkpoint !== 'after' && isOnlyReplica(this.#log)
     const wasLeader = isOnly && wasLeaderAt(this.#log, this.#former.epochs, from)
     const policy = this.#policy
@@ -153,8 +174,9 @@ export class MissingOffsets {
   }
 
   /**
-   * The offsets after the last intact batch, if the log was once longer.
-   * @param isDamaged the caller has found damaged bytes after that batch
+   * Judges the offsets after the last intact batch. Returns undefined unless the log was once
+   * longer, and also while a writer is using the log.
+   * @param isDamaged whether the caller has found damaged bytes after that batch
    */
   atEnd(logEndOffset = this.#readEnd(), isDamaged = false): Absence | undefined {
     if (logEndOffset === undefined) return undefined
@@ -168,7 +190,10 @@ export class MissingOffsets {
     return this.#endOf(former, logEndOffset, !end.isClean)
   }
 
-  /** The segments before the last one that do not end with a whole batch. Their offsets are not among the absences. */
+  /**
+   * Returns the base offsets of the closed segments that do not end with a complete batch. The
+   * offsets that they lack are not among the absences.
+   */
   brokenSegments(): bigint[] {
     const { bases } = this.#former
     const start = this.#localStart
@@ -177,12 +202,16 @@ export class MissingOffsets {
     )
   }
 
-  /** Whether an offset index without a log is that of a lost segment, and not left over from one that was removed. */
+  /**
+   * Whether an offset index without a `.log` file belongs to a lost segment, and is not left over
+   * from a segment that was removed on purpose.
+   */
   isLostSegment(base: bigint): boolean {
     const { bases, lostBases } = this.#former
     if (positionAmong(lostBases, base) < 0) return false
     const [before, to] = [this.#evidence.segmentOf(base), firstAbove(bases, base)]
-    // A segment with too many offsets reaches beyond the base offset of an index that its unfinished split has left.
+    // An unfinished split of a segment with too many offsets leaves an index whose base offset lies
+    // inside that segment. Nothing is lost then.
     const from = (before < 0n ? undefined : this.#evidence.endOf(before)?.nextOffset) ?? base
     if (from > base) return false
     const absence =
@@ -200,12 +229,15 @@ export class MissingOffsets {
     return this.#evidence.isCleanedAt(offset)
   }
 
-  /** The cleaner works on the topic, or once did. */
+  /** Whether the topic is compacted, or once was. */
   get isCompacted(): boolean {
     return this.#policy === 'compacted'
   }
 
-  /** Whether compaction may have removed offsets of a range below the active segment, so that a repair must not bring them back. */
+  /**
+   * Returns whether compaction has `certain`ly or `possible`ly removed offsets of a range below the
+   * active segment, so that a repair must not bring them back. Returns undefined if it has not.
+   */
   compactionAt({ from, to }: OffsetSpan): 'certain' | 'possible' | undefined {
     const { cleanedTo } = this.#former
     const { config, lastRewritten = -1n } = this.#options
@@ -224,13 +256,19 @@ export class MissingOffsets {
     return mayBe ? 'possible' : undefined
   }
 
-  /** The directory is not listed again for each gap unless it has gzipped files. */
+  /**
+   * Adds `gzipped` to an absence. The check comes first so that a directory without gzipped files
+   * is not listed again for each gap.
+   */
   #withGzipped(absence: Absence): Absence {
     this.#hasGzipped ??= hasGzipped(this.#former.names)
     return this.#hasGzipped ? withGzipped(this.#log, absence) : absence
   }
 
-  /** Such a directory is not expected to have the start or the end of its log. */
+  /**
+   * Whether the directory has only a part of a log by design, so that it is not expected to have
+   * the log's start or end.
+   */
   get #isPart(): boolean {
     return this.#log.isChosen === true || isRepairBackup(this.#log)
   }
@@ -240,7 +278,11 @@ export class MissingOffsets {
     return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
   }
 
-  /** The directory is listed again, because a pass may have begun meanwhile. Further gaps share that listing until it changes. */
+  /**
+   * Whether the cleaner's first pass over the partition explains a gap. The directory is listed
+   * again, because a pass may have begun meanwhile. Further gaps share that listing until the
+   * directory changes.
+   */
   #isInFirstPass(gap: OffsetSpan): boolean {
     if (hasPolicy(this.#log, this.#options.config)) return false
     if (this.#evidence.isInFirstPass(gap)) return true
@@ -265,7 +307,11 @@ export class MissingOffsets {
     return withGzipped(this.#log, { from, to: found.to, where: 'end', ...judgeEnd(found) })
   }
 
-  /** The segments in a bucket are judged where they are joined. */
+  /**
+   * The offset below which this class reports no loss: the log start or, with tiered storage, the
+   * local log start. Remote segments are judged where they are joined to the local ones
+   * (sources/tiered/remote-log.ts).
+   */
   get #localStart(): bigint {
     return highest(this.#former.logStartOffset, this.#log.origin.remotePart?.localLogStartOffset)
   }

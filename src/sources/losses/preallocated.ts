@@ -1,4 +1,7 @@
-/** The one place that tells the unused space of a preallocated segment from zeros that are damage. */
+/**
+ * Distinguishes the unused space of a preallocated segment from zeros that are damage. No other
+ * code makes this decision.
+ */
 import { basename, join, resolve } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -16,12 +19,18 @@ import { nodeAround } from '../locate/resolve-path.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 import { topicOf } from './replica-facts.ts'
 
-/** Space that a broker has reserved. Beside that broker it gets no note. */
+/**
+ * Space that a broker has preallocated. `note` tells the user about this assumption, and is
+ * undefined while that broker is running.
+ */
 export interface UnusedSpace {
   readonly note: string | undefined
 }
 
-/** Undefined for any other error, and for zeros in the place of offsets that other files prove. */
+/**
+ * Decides whether the zeros that a `ZerosError` reports are preallocated space. Returns undefined
+ * for any other error, and if other files prove that the zeros have replaced records.
+ */
 export function findUnusedSpace(log: PartitionDir, error: KafkatsError): UnusedSpace | undefined {
   if (!(error instanceof ZerosError)) return undefined
   const { file = '', position = 0 } = error
@@ -57,8 +66,9 @@ export function isPreallocated(log: PartitionDir, name: string): boolean {
 
 /**
  * Whether an active segment has the size that `preallocate` gives it, which is `segment.bytes`. A
- * broker's default is in no file of the log, so without a config a round size counts, unless the
- * segment before is larger. The zeros of a crash end wherever the last append did.
+ * broker's own default is not recorded in any file of the log, so if no config is known, a round
+ * size counts unless the previous segment is larger. The zeros that a crash leaves end wherever the
+ * last append did, which is rarely a round size.
  */
 export function isPreallocatedSize(
   size: number,

@@ -1,3 +1,8 @@
+/**
+ * Finds out how far the log cleaner can have got, by searching for a key that occurs twice. The
+ * result shows whether an empty segment beyond the cleaner's checkpoint can be the cleaner's work
+ * (sources/losses/gap-facts.ts).
+ */
 import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -5,7 +10,10 @@ import { txnIndexFileName } from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import type { FormerLog } from '../locate/former-log.ts'
 
-/** These bound the time and the memory of a search among unique keys, on each side of the checkpoint. */
+/**
+ * The limits on the number of keys and on the bytes that are read on each side of the cleaner's
+ * checkpoint. They bound the time and the memory of a search in which no key recurs.
+ */
 const MAX_KEYS = 100_000
 const MAX_BYTES = 64 * 1024 * 1024
 
@@ -16,8 +24,9 @@ interface KeyedRecord {
 }
 
 /**
- * The offset after which no cleaner has emptied a segment, if a key that recurs above the checkpoint
- * shows one. A cleaner that had mapped the later record would have removed the earlier one.
+ * Returns an offset beyond which the cleaner cannot have emptied a segment, or undefined if the
+ * search finds no proof. The proof is a key that recurs above the cleaner's checkpoint: a cleaner
+ * that had mapped the later record would have removed the earlier one.
  */
 export function findCleanerLimit(former: FormerLog): bigint | undefined {
   const firstDirty = highest(former.logStartOffset, former.cleanedTo)
@@ -29,8 +38,9 @@ export function findCleanerLimit(former: FormerLog): bigint | undefined {
     }
     let previous = firstDirty - 1n
     for (const { key, offset, isTransactional } of keyedRecords(former, firstDirty)) {
-      // The records that replace those of an emptied segment follow it, so even a full map has
-      // reached the first record after it. Aborted records go without being replaced.
+      // The records that supersede those of an emptied segment follow it, so even a full offset map
+      // has reached the first record after that segment. Aborted records, however, are removed
+      // without being superseded.
       if (!isTransactional && (clean.has(key) || dirty.has(key)))
         return hasAbortsAfter(former, previous) ? offset : previous
       if (dirty.has(key)) return offset

@@ -1,4 +1,8 @@
-/** What the metadata says of a replica, as far as it bears on offsets that the replica lacks. */
+/**
+ * Looks up the facts about a replica that help to decide whether offsets which it lacks are lost:
+ * its topic's cleanup policy, its tiering, and its role among the replicas. They come from the
+ * metadata log, the checkpoints, and the configs that the user gave.
+ */
 import { basename, dirname, join } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
@@ -23,7 +27,8 @@ export function topicOf({ dir }: PartitionDir): string {
 }
 
 /**
- * Whether a cleaner has worked on the topic, by all that the named nodes know.
+ * Returns whether the topic is or was `compacted`, uses only `delete`, or has an `unknown` policy,
+ * according to all the named nodes.
  * @param given the topic configs that the user gave
  */
 export function policyOf(log: PartitionDir, given: ConfigProperties = {}): GapFacts['policy'] {
@@ -39,7 +44,10 @@ export function policyOf(log: PartitionDir, given: ConfigProperties = {}): GapFa
   return wasCompacted ? 'compacted' : node === log.node ? own : ownPolicyOf({ ...log, node })
 }
 
-/** {@link policyOf} by the present configs and the cleaner's checkpoint of the replica's own node. */
+/**
+ * Like {@link policyOf}, but uses only the present configs and the cleaner's checkpoint of the
+ * replica's own node.
+ */
 export function ownPolicyOf(log: PartitionDir, given: ConfigProperties = {}): GapFacts['policy'] {
   const { fs, node = new NodeLayout([], { fs }) } = log
   const topic = topicOf(log)
@@ -50,14 +58,20 @@ export function ownPolicyOf(log: PartitionDir, given: ConfigProperties = {}): Ga
   return isKnown ? 'delete' : 'unknown'
 }
 
-/** Whether a config sets the cleanup policy, so that the default in a broker's own file has no say. */
+/**
+ * Whether a known config sets `cleanup.policy`, so that the default in a broker's properties file
+ * cannot apply.
+ */
 export function hasPolicy(log: PartitionDir, given: ConfigProperties = {}): boolean {
   const node = log.node?.withClusterFor(topicOf(log))
   const configs = node?.effectiveConfigsOf(topicOf(log), given)
   return 'cleanup.policy' in given || configs?.get('cleanup.policy').value !== undefined
 }
 
-/** Whether the present configs keep the cleaner away from a topic that it has worked on. */
+/**
+ * Whether the present configs turn compaction off, for a topic on which the cleaner has worked
+ * before.
+ */
 export function isCompactionOff(log: PartitionDir, given?: ConfigProperties): boolean {
   return log.node !== undefined && log.node.compactionOf(topicOf(log), given) === undefined
 }
@@ -66,7 +80,10 @@ export function isOnlyReplica(log: PartitionDir): boolean {
   return stateOf(log)?.replicas.length === 1
 }
 
-/** Whether the only replica wrote an offset itself. An adoption and a move begin a later epoch. */
+/**
+ * Whether the only replica of a partition wrote an offset itself, and did not copy it. An adoption
+ * and a reassignment begin a later leader epoch, which shows the difference.
+ */
 export function wasLeaderAt(
   log: PartitionDir,
   epochs: readonly EpochEntry[],
@@ -78,14 +95,20 @@ export function wasLeaderAt(
   return since !== undefined && epoch >= since
 }
 
-/** A replica that Kafka can elect has all offsets below its high watermark. */
+/**
+ * Whether Kafka could elect the replica as leader in a clean election. Such a replica has all
+ * offsets below its high watermark.
+ */
 export function isInSync(log: PartitionDir): boolean {
   const { replicas = [], isr = [], eligibleLeaderReplicas = [] } = stateOf(log) ?? {}
   const { nodeId = -1 } = logDirectoryAt(log.fs, dirname(log.dir)).meta ?? {}
   return replicas.length === 1 || [...isr, ...eligibleLeaderReplicas].includes(nodeId)
 }
 
-/** A given config overrules what the checkpoints suggest, but not the metadata log. */
+/**
+ * Whether offsets before the first segment may be in tiered storage. A given
+ * `remote.storage.enable` overrules what the checkpoints suggest, but not the metadata log.
+ */
 export function hasRemoteOffsets(
   { node, dir }: PartitionDir,
   given: ConfigProperties = {},
@@ -101,7 +124,11 @@ function mirroredTopicOf(log: PartitionDir): MirroredTopicState | undefined {
   )
 }
 
-/** A mirror is a follower, although its own metadata log makes it the only replica. */
+/**
+ * Returns the partition's state in the metadata log, if it has one. Returns undefined for a mirror
+ * (a copy of a cluster that `kafkats mirror` keeps), which acts as a follower although its own
+ * metadata log makes it the only replica.
+ */
 export function stateOf(log: PartitionDir): PartitionState | undefined {
   const { topic = '', partition = -1 } = parsePartitionFolder(basename(log.dir)) ?? {}
   if (topic === METADATA_TOPIC || log.fs.exists(join(dirname(log.dir), MIRROR_NAME)))

@@ -1,3 +1,8 @@
+/**
+ * Finds the lost records of a whole log directory before a broker or another writer loads it.
+ * Loading removes the side files that prove a loss, and a broker may give the lost offsets to new
+ * records. A proven loss therefore needs the user's consent (`--accept-loss`) first.
+ */
 import { join, resolve } from 'node:path'
 import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { METADATA_FOLDER, METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -31,7 +36,10 @@ import { type PartitionPath, partitionPath, shownOn } from '../locate/resolve-pa
 import { partitionsAt, Source } from '../locate/source.ts'
 import { type Omission, readOrOmit, refuse } from '../omission.ts'
 
-/** The proven losses of the topics in a log directory, for a writer that is about to load it and so remove their evidence. */
+/**
+ * Returns the proven losses of all topics in a log directory, except the metadata log. Call it
+ * before the logs are loaded, which removes the evidence.
+ */
 export function lossesInRoot(
   fs: FileSystem,
   root: string,
@@ -62,19 +70,27 @@ export interface LogAbsence {
   readonly absence: Absence
 }
 
-/** What a broker that starts on a log directory does not serve. */
+/** The records that a broker would not serve if it started on a log directory. */
 export interface Unserved {
-  /** What it passes over, a sentence each. */
+  /** The notes on files and directories that look like logs but would not be loaded. */
   readonly notes: readonly string[]
-  /** The lost and possibly lost offsets that it would give to new records, or whose proof it would remove. */
+  /**
+   * The lost and possibly lost offsets that the broker would give to new records, or whose proof it
+   * would remove.
+   */
   readonly absences: readonly LogAbsence[]
-  /** Throws a failed read that hides what a partition lacks, because loading that partition might remove the proof of a loss. */
+  /**
+   * Throws if a failed read kept a partition from being checked, because loading that partition
+   * might remove the proof of a loss. `isLoaded` says by directory name whether the broker loads a
+   * partition.
+   */
   readonly requireJudged: (isLoaded: (folder: string) => boolean) => void
 }
 
 /**
- * Looks at the end of each log, and at all of a log only if loading removes the proof of a loss. More would slow down every start.
- * @param isThorough looks at all of every log
+ * Checks a log directory before a broker starts on it. The end of each log is examined, but a whole
+ * log only if loading would remove the proof of a loss. Examining more would slow down every start.
+ * @param isThorough whether every log is examined completely
  */
 export function findUnserved(
   root: string,
@@ -83,7 +99,7 @@ export function findUnserved(
 ): Unserved {
   const { fs } = node
   const names = ifIntact(() => fs.list(root)) ?? []
-  // The broker names these.
+  // The broker itself reports the logs that are not named like partitions.
   const freeLogs = freeLogsIn(fs, root, names).map((name) => resolve(root, name))
   const search = new PassedOverSearch(fs, [resolve(root), ...freeLogs])
   search.addEntries(
@@ -122,11 +138,14 @@ function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly
   // Without a file that names an offset in the last segment, reading that segment could prove nothing.
   const named = highest(0n, snapshots.at(-1), root?.recoveryPoint, root?.highWatermark)
   if (named <= (bases.at(-1) ?? 0n)) return []
-  // The broker itself names a log that only may have been longer.
+  // The broker itself reports a log that is only possibly too short.
   return reportedPart(missing.atEnd()).filter(({ fate }) => fate === 'lost')
 }
 
-/** Gives the offsets in a range of a log that a consumer must not pass unless their loss is accepted. */
+/**
+ * Returns a function that finds the lost offsets in a range of a log, which a consumer must not
+ * skip unless the user has accepted their loss.
+ */
 export function lossesNeedingConsent(
   node: NodeLayout,
   dir: string,
@@ -145,14 +164,16 @@ export function lossesNeedingConsent(
       }))
 }
 
-/** The sentence on an absence, for a start that goes on in spite of it. */
+/** Words the note on an absence, for a broker that starts in spite of it. */
 export function unservedNote({ path, absence }: LogAbsence): string {
   return absenceNote(absence, path.shown)
 }
 
 /**
- * Refuses to go on from logs that have provably lost records. What a power cut takes needs no consent.
- * @param ways what loses less than `--accept-loss`, after the repair
+ * Refuses to continue with logs that have provably lost records. An unsynced tail, which an
+ * ordinary power cut takes, needs no consent.
+ * @param ways the part of the hint that follows the proposed repair, with the alternatives that
+ * lose less than `--accept-loss`
  * @throws LossNotAcceptedError
  */
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {
@@ -163,7 +184,7 @@ export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): v
   )
 }
 
-/** Those of the absences that need consent. */
+/** Converts the absences that need consent to planned losses. */
 export function plannedLossesOf(absences: readonly LogAbsence[]): PlannedLoss[] {
   return absences.filter(logNeedsConsent).map(({ path, absence }) => ({
     dir: path.shown,
@@ -172,7 +193,11 @@ export function plannedLossesOf(absences: readonly LogAbsence[]): PlannedLoss[] 
   }))
 }
 
-/** Gives up those of the absences in a log directory that need consent, because loading leaves some of their proof. */
+/**
+ * Removes the remaining proof of the accepted losses in a log directory, so that they are not
+ * reported again. Loading the logs would leave some of that proof behind. The log directory is
+ * locked meanwhile.
+ */
 export function giveUpLost(root: string, absences: readonly LogAbsence[]): void {
   const lost = absences.filter(
     (each) => each.path.name !== METADATA_FOLDER && logNeedsConsent(each),
@@ -191,7 +216,10 @@ function logNeedsConsent({ path, absence }: LogAbsence): boolean {
   return absence.evidence === 'directory' || needsConsent(absence, new FormerLog(path))
 }
 
-/** Loading removes the indexes and snapshots that have no log, and the epochs before the first. */
+/**
+ * Whether loading the log would remove the proof of a loss. Loading removes the indexes and
+ * producer snapshots that have no segment, and the leader epochs before the first segment.
+ */
 function losesProof(missing: MissingOffsets): boolean {
   const { bases, lostBases, snapshots } = missing.former
   const isInLostGap = (snapshot: bigint): boolean => {

@@ -30,20 +30,21 @@ import { type Absence, absenceNote, reportedPart } from './absence.ts'
 import { MissingOffsets } from './missing-offsets.ts'
 
 /**
- * What a log lacks, as a writer must know it before it opens the log, because opening removes the
- * indexes and snapshots that prove a loss. A directory that is missing lacks nothing.
+ * The offsets that a log lacks, determined before a writer opens it, because opening removes the
+ * indexes and producer snapshots that prove a loss. The writer needs the user's consent to continue
+ * after a proven loss. A directory that does not exist lacks nothing.
  */
 export class WriterLosses {
   readonly missing: MissingOffsets | undefined
-  /** All that is lost or possibly lost. */
+  /** All offsets that are lost or possibly lost. */
   readonly absences: readonly Absence[]
-  /** Those that a writer gives up only with consent. */
+  /** The absences that a writer may give up only with the user's consent. */
   readonly proven: readonly Absence[]
   readonly #dir: string
   readonly #shown: string
   readonly #config: ConfigProperties | undefined
 
-  /** @param config what the user says that the topic's configs have been */
+  /** @param config the topic's configs as the user has stated them */
   constructor(log: PartitionDir & { readonly shown?: string }, config?: ConfigProperties) {
     this.#dir = resolve(log.dir)
     this.#shown = log.shown ?? log.dir
@@ -58,17 +59,24 @@ export class WriterLosses {
     )
   }
 
-  /** One sentence for each absence. */
+  /** One note for each absence. */
   get notes(): string[] {
     return this.absences.map((each) => absenceNote(each, this.#shown))
   }
 
-  /** The lost offsets that are at stake. @param tried the log as recovery would leave it */
+  /**
+   * Returns the lost offsets whose proof opening the log would remove, and which therefore need
+   * consent.
+   * @param tried the result of a trial, which is a recovery of the log in memory
+   * (storage/opening/trial.ts)
+   * @param isAsked selects the absences to include
+   */
   needingConsent(
     tried: TriedLog | undefined,
     isAsked: (absence: Absence) => boolean = () => true,
   ): LostOffsets[] {
-    // The headers do not show damage that no valid record follows, so only the trial has found it.
+    // Damage that no valid record follows is invisible in the batch headers, so only the trial's
+    // truncations reveal it.
     const isCut = tried?.records === 0 && tried.cuts.length > 0
     const inner = isCut ? (ifIntact(() => this.#lossesBetween(tried)) ?? []) : []
     const end = isCut ? ifIntact(() => this.#findLossAfter(tried.logEndOffset)) : undefined
@@ -77,7 +85,10 @@ export class WriterLosses {
     return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#shown))
   }
 
-  /** The loader also recovers a closed segment that lacks its index, and then keeps the segments after it. */
+  /**
+   * Returns the offsets that the trial has truncated from closed segments. The loader also recovers
+   * a closed segment that lacks its index, and then keeps the segments after it.
+   */
   #lossesBetween({ cuts, logEndOffset, onlyZeros }: TriedLog): Absence[] {
     const { missing } = this
     if (missing === undefined) return []
@@ -94,12 +105,16 @@ export class WriterLosses {
     })
   }
 
-  /** Damage at the log end is a torn tail only if the log had not reached further. */
+  /**
+   * Returns the loss after the last intact batch, which ends at `from`. Damage at the log end is a
+   * harmless torn tail only if nothing proves that the log had reached further.
+   */
   #findLossAfter(from: bigint): Absence | undefined {
     if (this.missing === undefined) return undefined
     const absence = this.missing.atEnd(from, true)
     if (absence !== undefined && needsConsent(absence, this.missing.former)) return absence
-    // A program's own recovery point counts only while the header of its batch is still there.
+    // The recovery point that kafkats stores in a partition's own checkpoint counts only while the
+    // header of its batch is still there.
     const { fs, dir, root } = this.missing.former
     const batch = storedOffsetsOf(fs, dir, root).stored?.recoveryPoint?.batch
     if (batch === undefined || batch.lastOffset < from) return undefined
@@ -108,8 +123,8 @@ export class WriterLosses {
   }
 
   /**
-   * Removes the proof that opening the log would leave, so that an accepted loss is not reported
-   * again. The caller has locked the partition, and opens it next.
+   * Removes the proof of the losses that would survive opening the log, so that an accepted loss is
+   * not reported again. The caller must have locked the partition, and opens it next.
    */
   giveUp(fs: FileSystem, isAsked: (absence: Absence) => boolean = () => true): void {
     const former = this.missing?.former
@@ -125,19 +140,23 @@ export class WriterLosses {
       if (where === 'end') {
         if (root !== undefined) lowerEndCheckpoints(fs, { root, folder: basename(dir) }, from)
       } else if (root !== undefined || this.#config?.['cleanup.policy'] !== undefined) {
-        // Where the topic's policy is known, the gap itself is the proof.
+        // If the topic's policy is known, the gap itself proves the loss, so it is marked as
+        // accepted.
         if (base === undefined || !endsWithAddedMarker(fs, dir, base)) markGap(fs, dir, from)
       }
     }
   }
 }
 
-/** Whether a writer needs consent to give the offsets up. */
+/**
+ * Whether a writer needs the user's consent to give up the offsets. It does for a proven loss,
+ * except in a `-delete` or `-stray` directory, and except for a tail that was never synced.
+ */
 export function needsConsent(absence: Absence, former: FormerLog): boolean {
   const name = basename(former.dir)
   const { suffix } = parsePartitionFolder(name) ?? {}
   if (absence.fate !== 'lost' || suffix === '-delete' || suffix === '-stray') return false
-  // A snapshot may replace the start of the metadata log.
+  // A KRaft snapshot may replace the start of the metadata log.
   if (absence.where === 'start') return name !== METADATA_FOLDER
   const mayBeTail =
     absence.where === 'end' && absence.gzipped === undefined && former.bases.length > 0
@@ -149,18 +168,23 @@ export function lostOffsetsOf(absence: Absence, shown: string): LostOffsets {
   return { firstOffset: from, lastOffset: to - 1n, message: absenceNote(absence, shown) }
 }
 
-/** Puts an empty segment into a gap, as the cleaner leaves one, with a time that tells the two apart. */
+/**
+ * Marks a gap as accepted by putting an empty segment into it, like one that the cleaner leaves. A
+ * special modification time distinguishes the mark from the cleaner's segments.
+ */
 export function markGap(fs: FileSystem, dir: string, from: bigint): void {
   for (const nameOf of [offsetIndexFileName, timeIndexFileName, logFileName])
     replaceFile(fs, join(dir, nameOf(from)), new Uint8Array())
   restoreModified(fs, join(dir, logFileName(from)), GAP_MARK_MODIFIED_MS)
-  // Without a snapshot, the mark is known even in a copy that has other times.
+  // The missing producer snapshot identifies the mark even in a copy that has lost the modification
+  // times.
   fs.remove(join(dir, snapshotFileName(from)))
 }
 
 /**
- * Whether the log had been closed, rolled or flushed beyond an offset. Kafka stores its high
- * watermark without syncing the log, so an ordinary power cut leaves that beyond the end.
+ * Whether the log had been closed, rolled or flushed beyond the offset `end`. The high watermark is
+ * no such proof: Kafka stores it without syncing the log, so an ordinary power cut leaves it beyond
+ * the end.
  */
 function wasSynced({ root, snapshots, lostBases }: FormerLog, end: bigint): boolean {
   return (
