@@ -1,3 +1,7 @@
+/**
+ * Iterates over the batches of a log across its segments. `Log.batches` checks for damage and lost
+ * offsets on the way, and `Log.uncheckedBatches` trusts the files, as a Kafka broker does.
+ */
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
 import { copyOfBatch } from '../../records/batches.ts'
@@ -14,17 +18,24 @@ type Batches = Generator<Batch, void, void>
 
 interface Range {
   readonly startOffset: bigint
-  /** Batches that begin at or above it are left out; undefined: everything in the files. */
+  /**
+   * Batches that begin at or above this offset are left out. If it is undefined, the iteration
+   * reads to the end of the files.
+   */
   readonly endOffset: bigint | undefined
-  /** Leaves out the batches of aborted transactions. */
+  /** Whether the batches of aborted transactions are left out. */
   readonly committedOnly: boolean
 }
 
-/** See `Log.batches`. The range is fixed by the call, and not by the first step. */
+/**
+ * Implements `Log.batches`. The range is fixed by this call, and not by the first `next` of the
+ * generator.
+ */
 export function iterateBatches(state: LogState, options: IterateOptions): Batches {
   const { startOffset = 0n, checkCrcs = true, reuseBuffer = false } = options
   const bound = state.isolationEnd(options.isolation ?? 'log_end')
-  // The end of a log that is only read may lie before damage, which the walk has to meet.
+  // The end offset of a read-only log may lie before damage, which the iteration must reach in
+  // order to report it.
   const isWhole = state.context.readOnly && bound === state.logEndOffset
   const range = rangeOf(
     options,
@@ -49,7 +60,7 @@ function* checkedBatches(
     const loss = proof.findInGap(0n, segment.baseOffset)
     if (loss !== undefined) throw lossError(loss)
   }
-  // A writer knows its end, so a poll there reads nothing.
+  // A writable log knows its end for certain, so a poll at the end reads nothing.
   if (how.wantedFrom > 0n && startOffset >= state.logEndOffset && !state.context.readOnly) return
   while (segment !== undefined && (endOffset === undefined || startOffset < endOffset)) {
     const limit = segments.higher(segment.baseOffset)?.baseOffset
@@ -59,13 +70,14 @@ function* checkedBatches(
       if (filter?.isAborted(batch) !== true) yield reuseBuffer ? batch : copyOfBatch(batch)
     }
     if (limit === undefined) return
-    // The loop's own program may have compacted or deleted the segments meanwhile.
+    // The caller may have compacted or deleted segments between two batches, so the next segment is
+    // looked up anew.
     startOffset = highest(limit, state.logStartOffset)
     segment = segments.floor(startOffset)
   }
 }
 
-/** See `Log.uncheckedBatches`. */
+/** Implements `Log.uncheckedBatches`. */
 export function iterateUnchecked(state: LogState, options: UncheckedOptions): Batches {
   const bound = state.isolationEnd(options.isolation ?? 'log_end')
   const range = rangeOf(options, options.startOffset ?? state.logStartOffset, bound)
@@ -96,7 +108,10 @@ function* uncheckedBatches(state: LogState, range: Range, needsWholeSegments: bo
   }
 }
 
-/** @param bound where the isolation ends */
+/**
+ * @param bound the offset at which the isolation level ends the read, or undefined for the end of
+ * the files
+ */
 function rangeOf(
   { endOffset, isolation }: Pick<IterateOptions, 'endOffset' | 'isolation'>,
   startOffset: bigint,

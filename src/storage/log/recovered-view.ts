@@ -1,3 +1,8 @@
+/**
+ * Lets a broker serve reads from a log that it cannot recover because the disk is full. The
+ * recovery runs on an overlay that keeps all changes in memory (a trial, storage/opening/trial.ts),
+ * and the log is then opened read-only on the result.
+ */
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type {
@@ -17,15 +22,18 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import { Log } from './log.ts'
 
 /**
- * Opens a log for reading whose recovery a full disk has refused. The indexes on the disk are not trimmed, or half rebuilt, and would miss
- * aborted transactions: so it is recovered in memory first.
+ * Recovers a log in memory, and opens it read-only. The indexes on the disk cannot be used: they
+ * are untrimmed or half rebuilt, and would miss aborted transactions.
  */
 export function* openRecoveredInMemory(dir: string, options: LogOptions): Steps<Log> {
   const fs = yield* recoveredView(options.fs ?? diskFileSystem, dir, options)
   return yield* Log.openInSteps(dir, { ...options, fs, readOnly: true })
 }
 
-/** @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it */
+/**
+ * Recovers the log in memory, and returns the file system to read it from. Returns `disk` itself if
+ * the recovery fails, or changes a `.log` file in any other way than by truncating it.
+ */
 function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Steps<FileSystem> {
   const { fs, permit } = new Trial(disk, { endCheck: 'none', overlay: new ListedOverlay(disk) })
   let log: Log | undefined
@@ -56,7 +64,11 @@ function keepsRecordsInPlace({ path, sizeBefore, sizeAfter, keptBytes }: FileCha
   return !path.endsWith(LOG_SUFFIX) || (sizeBefore !== undefined && sizeAfter === keptBytes)
 }
 
-/** Spares a recovery the status of each of thousands of files. It never puts a directory in the place of one. */
+/**
+ * An overlay that lists a directory together with the kinds of its entries, which saves recovery a
+ * `stat` of each of thousands of files. It can take the kinds from the disk, because recovery never
+ * replaces a file with a directory.
+ */
 class ListedOverlay extends OverlayFileSystem {
   readonly #disk: FileSystem
 
@@ -71,7 +83,10 @@ class ListedOverlay extends OverlayFileSystem {
   }
 }
 
-/** Records come from the disk, from which they are sent; all else from memory. */
+/**
+ * Reads `.log` files from the disk, from which they are sent to clients, and all other files from
+ * the recovered state in memory.
+ */
 class RecoveredView extends ForwardingFileSystem {
   readonly #disk: FileSystem
 
@@ -88,7 +103,7 @@ class RecoveredView extends ForwardingFileSystem {
     return this.#holderOf(path).stat(path)
   }
 
-  /** To make space. */
+  /** Removes the file from the real disk, because the purpose of a removal is to free space. */
   override remove(path: string): void {
     this.#disk.remove(path)
   }

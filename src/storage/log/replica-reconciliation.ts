@@ -2,23 +2,25 @@ import { type EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.
 import type { Log } from './log.ts'
 
 /**
- * How a replica that was away finds out what of its log the leader does not have, and how the leader notices.
+ * The rules by which leader epochs show where a follower's log diverges from its leader's, and to
+ * which offset the follower must truncate.
  *
  * Kafka: server/AbstractFetcherThread.scala, cluster/Partition.scala
  */
 
-/** What a leader answers to OffsetsForLeaderEpoch; -1 if it does not know. */
+/** A leader's response to OffsetsForLeaderEpoch. A field is -1 if the leader does not know it. */
 export interface LeaderEpochAnswer {
   readonly epoch: number
   readonly endOffset: bigint
 }
 
-/** What the comparison needs of a log. */
+/** The parts of a log that these rules need. */
 export type EpochHistory = Pick<Log, 'leaderEpochs' | 'logEndOffset'>
 
 /**
- * Where an epoch ends on a leader that was elected in a later one. If it has appended nothing
- * since, the epochs that its log cannot end are ended at the log end offset.
+ * Returns the end offset of `epoch` on a leader that was elected in a later epoch. If the leader
+ * has appended nothing since then, its log may have no end for the epoch, which then ends at the
+ * log end offset.
  */
 export function endOnLeader(leader: EpochHistory, epoch: number): EpochEndOffset {
   const { leaderEpochs, logEndOffset } = leader
@@ -28,9 +30,10 @@ export function endOnLeader(leader: EpochHistory, epoch: number): EpochEndOffset
 }
 
 /**
- * To which offset a follower truncates when the leader has answered where the follower's latest epoch ends.
- * If the follower lacks the epoch of the answer, its next fetch may show that it has to truncate further.
- * @param log the follower's
+ * Returns the offset to which a follower truncates, given the leader's answer about the end of the
+ * follower's latest epoch. If the follower lacks the epoch of the answer, its next fetch may show
+ * that it has to truncate further.
+ * @param log the follower's log
  */
 export function followerTruncation(
   log: EpochHistory & Pick<Log, 'highWatermark'>,
@@ -47,8 +50,9 @@ export function followerTruncation(
 }
 
 /**
- * Whether a replica that fetches from `fetchOffset`, and whose last record is of `lastFetchedEpoch`, has records that the leader lacks.
- * @param end where that epoch, or the latest one before it, ends on the leader
+ * Whether a replica that fetches from `fetchOffset`, and whose last record has `lastFetchedEpoch`,
+ * has records that the leader lacks.
+ * @param end the end on the leader of that epoch, or of the latest epoch before it
  */
 export function hasDiverged(
   fetch: { readonly lastFetchedEpoch: number; readonly fetchOffset: bigint },
@@ -58,8 +62,9 @@ export function hasDiverged(
 }
 
 /**
- * Where a follower's log ends when its leader has stopped answering its fetches with a diverging
- * epoch. A follower without epochs only loses what lies beyond the leader's end. Neither log changes.
+ * Returns the offset at which a follower's log would end after all the truncations that the
+ * leader's diverging epochs would cause. A follower without epochs loses only the records beyond
+ * the leader's end. Neither log is changed.
  */
 export function matchingOffset(follower: EpochHistory, leader: EpochHistory): bigint {
   const leaderEpochs = new LeaderEpochs(follower.leaderEpochs.entries)
@@ -69,7 +74,8 @@ export function matchingOffset(follower: EpochHistory, leader: EpochHistory): bi
     if (lastFetchedEpoch === undefined) return min(fetchOffset, leader.logEndOffset)
     const end = endOnLeader(leader, lastFetchedEpoch)
     if (!hasDiverged({ lastFetchedEpoch, fetchOffset }, end)) return fetchOffset
-    // The high watermark counts only if the leader does not know the end, and this one always does.
+    // The high watermark is used only if the leader does not know the end, and `endOnLeader` always
+    // gives one.
     const log = { leaderEpochs, logEndOffset: fetchOffset, highWatermark: fetchOffset }
     fetchOffset = followerTruncation(log, end)
   }

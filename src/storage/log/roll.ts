@@ -1,16 +1,27 @@
+/**
+ * Rolls a log to a new segment, and flushes it. These functions implement `Log.roll` and
+ * `Log.flush`.
+ */
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { ComingAppend } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
-/** The disk bounds how many segments of this size there are. */
+/**
+ * A segment of more than this size may always roll, because the size of the disk bounds the number
+ * of such segments.
+ */
 const FILLED_SEGMENT_BYTES = 16 * 1024 * 1024
 
-/** Whether an append begins a new segment: as Kafka decides, unless the log has too many small segments already. */
+/**
+ * Whether an append begins a new segment. This is Kafka's rule, except that a small segment does
+ * not roll if the log already has too many segments.
+ */
 export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
   const { activeSegment: segment, context, segments } = local
   if (!segment.shouldRoll(append)) return false
-  // A large batch may be refused after the roll, and fill no segment.
+  // Only a part of a large append counts, because it may be rejected after the roll, and would then
+  // leave a small segment behind.
   const comingBytes = Math.min(append.appendBytes, FILLED_SEGMENT_BYTES / 2)
   const isSmall = segment.size + comingBytes <= FILLED_SEGMENT_BYTES
   if (!isSmall || !segment.canConvertToRelativeOffset(append.lastOffset)) return true
@@ -42,7 +53,7 @@ export function* rollInSteps(state: LogState): Steps<void> {
   yield state.flusher?.done
 }
 
-/** fsync of what lies above the recovery point; see `Log.flush`. */
+/** Syncs everything above the recovery point; see `Log.flush`. */
 export function flush(state: LogState): void {
   state.checkWritable()
   if (state.isAsClosed) return

@@ -1,3 +1,7 @@
+/**
+ * Moves a log's start offset forward, and deletes its oldest segments, for `Log.deleteRecords` and
+ * for retention. storage/segments/retention.ts decides which segments may be deleted.
+ */
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { AsyncAppends } from './append-async.ts'
 import { flush, roll } from './roll.ts'
@@ -14,7 +18,10 @@ import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
-/** Whether the log start would move to an offset. Throws OffsetOutOfRangeError above the high watermark. */
+/**
+ * Whether `offset` would move the log start offset forward. Throws OffsetOutOfRangeError above the
+ * high watermark.
+ */
 function movesStart(state: LogState, offset: bigint): boolean {
   state.ensureWritable()
   if (offset > state.highWatermark) {
@@ -29,7 +36,7 @@ function movesStart(state: LogState, offset: bigint): boolean {
 /** See `Log.deleteRecords`. */
 export function deleteRecords(state: LogState, offset: bigint): boolean {
   if (state.updateStoredStart !== undefined && movesStart(state, offset)) {
-    // After a power cut the log must not end below its stored start.
+    // After a power failure, the log must not end below its stored start offset.
     rollIfEndingBelow(state, offset)
     flush(state)
     state.updateStoredStart(() => offset)
@@ -37,7 +44,11 @@ export function deleteRecords(state: LogState, offset: bigint): boolean {
   return incrementLogStartOffset(state, offset)
 }
 
-/** A log that was truncated in a gap opens again at the end of its last batch, unless a new segment begins at the log end. */
+/**
+ * Rolls at the log end offset if the active segment's last batch ends below `start`. A log that was
+ * truncated inside a gap in its offsets would otherwise reopen at the end of that batch, below its
+ * start offset.
+ */
 export function rollIfEndingBelow(state: LogState, start: bigint): void {
   const { activeSegment } = state.local
   if (!state.mustReachStart || start <= activeSegment.baseOffset) return
@@ -56,8 +67,9 @@ export function incrementLogStartOffset(state: LogState, offset: bigint): boolea
 }
 
 /**
- * Removes the oldest segments that nothing keeps any longer; see `Log.deleteOldSegments`.
- * @param mayRoll false leaves the active segment to the next {@link prepareDeletion}
+ * Deletes up to `most` of the oldest segments that are past retention; see `Log.deleteOldSegments`.
+ * @param mayRoll if false, the active segment is not deleted, and is left for the next
+ * {@link prepareDeletion} to roll
  */
 export function deleteOldSegments(
   state: LogState,
@@ -79,14 +91,20 @@ export function deleteOldSegments(
   return deleted
 }
 
-/** Of {@link deleteOldSegments} only the segments that lie wholly below the log start. */
+/**
+ * Deletes up to `most` of the segments that lie wholly below the log start offset, and ignores the
+ * retention limits.
+ */
 export function deleteBelowStart(state: LogState, most: number): number {
   const { logStartOffset, local } = state
   const begun = local.segments.all.filter(({ baseOffset }) => baseOffset <= logStartOffset)
   return deletePrefix(state, begun.slice(0, -1), most)
 }
 
-/** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, an earlier one, and the leader epochs. */
+/**
+ * Does in the background the syncs on which {@link deleteOldSegments} would block: those of its own
+ * roll, of an earlier roll, and of the leader epochs.
+ */
 export function* prepareDeletion(
   state: LogState,
   log: RetainedLog,
@@ -118,14 +136,16 @@ export function* prepareDeletion(
   yield flusher.done
 }
 
+/** Moves the log start offset to the base offset of the first segment that survives a deletion. */
 function startAt(state: LogState, { baseOffset }: LogSegment): void {
   state.flusher?.settle(baseOffset) // its name and snapshot are all that stays of the others
   incrementLogStartOffset(state, baseOffset)
 }
 
 /**
- * Leader epochs that begin before the first segment are a sign of a loss, so their file has the new
- * log start before a segment goes. On a full disk the segments go first, to make room for it.
+ * Writes the leader epochs with the new log start offset, before any segment is deleted. Epochs
+ * that begin before the first segment would be taken as a sign of lost records. On a full disk the
+ * write is skipped, so that the deletion can make room for it.
  */
 function storeStart({ leaderEpochs }: LogState): void {
   try {
@@ -135,7 +155,10 @@ function storeStart({ leaderEpochs }: LogState): void {
   }
 }
 
-/** @param most the rest lies below the log start afterwards, and goes with the next call */
+/**
+ * Moves the log start offset past `candidates`, which are the oldest segments, and deletes up to
+ * `most` of them. The rest are then below the log start offset, and a later call deletes them.
+ */
 function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: number): number {
   if (candidates.length === 0) return 0
   state.ensureInPlace()

@@ -20,14 +20,17 @@ import { rebuildProducerState, type RebuildParams } from '../opening/producer-st
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
+/** The least time between two attempts to repeat a replay of the producer state that has failed. */
 const REPLAY_PAUSE_MS = 60_000n
 
 /**
- * What an open partition consists of, and the offsets that hold it together:
+ * The mutable state of an open log: its segments, leader epochs, producer state and offsets. `Log`
+ * is its public interface, and the other files of this directory implement `Log`'s operations on
+ * it. The offsets satisfy
  *
  *   logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset
  *
- * (the first only while nothing truncates below it). Everything that changes a log works on one of these; `Log` is its door.
+ * (the first only while nothing truncates below the log start offset).
  *
  * Kafka: storage/internals/log/UnifiedLog.java
  */
@@ -35,31 +38,53 @@ export class LogState {
   readonly context: SegmentContext
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
-  /** Undefined if every call waits for the disk itself. */
+  /**
+   * Syncs the log's files in other threads. It is undefined if every call waits for the disk
+   * itself.
+   */
   readonly flusher: LogFlusher | undefined
-  /** Up to where `flush.messages` has asked for a flush. */
+  /**
+   * The offset up to which `flush.messages` has required a flush, or undefined if it has required
+   * none.
+   */
   flushDueAt: bigint | undefined
-  /** See `LogOptions`. */
+  /**
+   * Whether the producer state is always rebuilt and checked against the log, even where Kafka
+   * skips that. See `LogOptions.alwaysRebuilds`.
+   */
   readonly alwaysRebuilds: boolean
+  /** Tells from the log's indexes, snapshots and checkpoints whether absent offsets are lost. */
   readonly proof: LossProof
-  /** Undefined if the caller of `Log.load` stores the log start itself. */
+  /**
+   * Updates the log start offset that is stored on disk. It is undefined if the caller of
+   * `Log.load` stores the offset itself.
+   */
   readonly updateStoredStart: ((next: OffsetUpdate) => void) | undefined
-  /** The next opening is expected to refuse a log that ends below its start, where Kafka would empty it. */
+  /**
+   * Whether the log must end at or above its start offset, because the next opening is expected to
+   * refuse it otherwise. Kafka would empty such a log.
+   */
   readonly mustReachStart: boolean
+  /**
+   * Whether the high watermark moves with the log end offset, instead of being set by the caller.
+   */
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
-  /** The disk has ended the replay. Any record that follows may be undecided. */
+  /**
+   * The I/O error that ended the replay of the producer state, if any. Each record beyond the
+   * replayed part may belong to an undecided transaction.
+   */
   #replayFailure: Error | undefined
   #nextReplayMs = 0n
   #producerStateIsLoaded: boolean
-  /** Of a log that was opened read-only, once it has begun. */
+  /** The running replay of a read-only log's producer state, or undefined if it has not begun. */
   #replay: Steps<void> | undefined
   #logStartOffset: bigint
   #highWatermark: OffsetMetadata
   #status: 'open' | 'failed' | 'closed' = 'open'
   #isAsClosed: boolean
-  /** A pass of the cleaner, between two of its steps. */
+  /** The pass of the cleaner that is in progress, if any, suspended between two of its steps. */
   #cleaning: Steps<unknown> | undefined
 
   constructor(
@@ -95,7 +120,10 @@ export class LogState {
     return this.#logStartOffset
   }
 
-  /** Without what follows from it; see `incrementLogStartOffset` and `truncateTo`. */
+  /**
+   * Sets only the offset. `incrementLogStartOffset` and `truncateTo` also update the leader epochs
+   * and the producer state.
+   */
   set logStartOffset(offset: bigint) {
     this.#logStartOffset = offset
   }
@@ -108,7 +136,10 @@ export class LogState {
     return this.#highWatermark.offset
   }
 
-  /** Where readers of committed records stop: at the oldest transaction that is not decided. */
+  /**
+   * The offset at which `read_committed` readers stop: the first offset of the oldest undecided
+   * transaction, or else the high watermark.
+   */
   get lastStableOffset(): bigint {
     const unstable = this.#firstUnstableOffset()
     const { highWatermark } = this
@@ -123,13 +154,20 @@ export class LogState {
       : unstable
   }
 
-  /** Producers and transactions; opened read-only, the log is replayed for it when it is first asked for. */
+  /**
+   * The state of the producers and their transactions. A read-only log is replayed to build it at
+   * the first use.
+   */
   get producerState(): ProducerState {
     if (!this.#producerStateIsLoaded) runToCompletion(this.loadProducerState())
     return this.#producerState
   }
 
-  /** How many offsets {@link producerState} has to replay after the newest snapshot, and one for each producer in that; 0 only once it is loaded. */
+  /**
+   * An estimate of the work that loading {@link producerState} still takes: the offsets after the
+   * newest snapshot, plus one for each producer in that snapshot. It is 0 only once the state is
+   * loaded.
+   */
   get unreplayedOffsets(): bigint {
     if (this.#producerStateIsLoaded) return 0n
     const { latestSnapshotOffset = this.#logStartOffset, latestSnapshotCount } = this.#producerState
@@ -140,11 +178,15 @@ export class LogState {
     return count > 0n ? count : 1n
   }
 
-  /** Several may do these steps at the same time. They throw once for damage, and the state then has what could be read; for a failure of the machine each time. */
+  /**
+   * Loads the producer state in short steps. Several callers may run these steps at the same time,
+   * and then share one replay. Damage is thrown once, and the state keeps what could be read. A
+   * failure of the machine is thrown to every caller.
+   */
   *loadProducerState(): Steps<void> {
     while (!this.#producerStateIsLoaded) {
       this.#replay ??= this.#rebuilding(this.logEndOffset, { highWatermark: this.highWatermark })
-      // Also if the step throws.
+      // The flag is set before the step, so that it stays set if the step throws.
       this.#producerStateIsLoaded = true
       try {
         if (this.#replay.next().done === true) break
@@ -159,7 +201,7 @@ export class LogState {
     this.#producerState.onHighWatermarkUpdated(this.highWatermark)
   }
 
-  /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
+  /** Rebuilds the producer state from the log up to `lastOffset`, which is excluded. */
   rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
     const { flusher } = this
     const syncLater =
@@ -181,12 +223,18 @@ export class LogState {
     })
   }
 
-  /** Until that flush has ended, the high watermark does not pass the recovery point. */
+  /**
+   * Whether a flush that `flush.messages` requires is outstanding. Until it ends, the high
+   * watermark does not pass the recovery point.
+   */
   get isFlushDue(): boolean {
     return this.flushDueAt !== undefined && this.local.recoveryPoint < this.flushDueAt
   }
 
-  /** Sets the high watermark, kept within log start and log end; returns what it became. */
+  /**
+   * Sets the high watermark to `offset`, limited to the range from the log start offset to the log
+   * end offset. Returns the new value.
+   */
   updateHighWatermark(offset: bigint): bigint {
     const { logEnd, recoveryPoint } = this.local
     if (this.isFlushDue && offset > recoveryPoint && offset > this.highWatermark) {
@@ -202,8 +250,8 @@ export class LogState {
   }
 
   /**
-   * The high watermark with its place. As in Kafka, looking up the place of one that lies inside a batch moves it to
-   * where the batch begins.
+   * Returns the high watermark with its segment and byte position. As in Kafka, this lookup moves a
+   * high watermark that lies inside a batch back to the start of that batch.
    */
   locateHighWatermark(): OffsetMetadata {
     if (this.#highWatermark.segmentBaseOffset === undefined) {
@@ -215,7 +263,10 @@ export class LogState {
     return this.#highWatermark
   }
 
-  /** Where a read ends, with its place. */
+  /**
+   * Returns the offset at which a fetch with this isolation level ends, with its segment and byte
+   * position.
+   */
   upperBound(isolation: Isolation): OffsetMetadata {
     const { local } = this
     if (isolation === 'log_end') return local.logEnd
@@ -225,7 +276,10 @@ export class LogState {
     return lastStableOffset < highWatermark.offset ? local.locate(lastStableOffset) : highWatermark
   }
 
-  /** Where a walk ends. Undefined: everything in the files, even after damage that hides the log end. */
+  /**
+   * Returns the offset at which an iteration with this isolation level ends. Undefined means the
+   * end of the files, even beyond damage that hides the log end.
+   */
   isolationEnd(isolation: Isolation): bigint | undefined {
     if (isolation === 'log_end') return undefined
     return isolation === 'read_committed' ? this.#committedEnd() : this.highWatermark
@@ -236,7 +290,11 @@ export class LogState {
     return this.lastStableOffset
   }
 
-  /** To who depends on the producers. They are replayed again, but not always: all other readers wait meanwhile. */
+  /**
+   * Throws the failure of the replay, if there was one, to a caller that depends on the producer
+   * state. It also allows a new replay, but at most every `REPLAY_PAUSE_MS`, because all other
+   * readers wait while one runs.
+   */
   #reportReplayFailure(): void {
     const failure = this.#replayFailure
     if (failure === undefined) return
@@ -248,12 +306,17 @@ export class LogState {
     throw failure
   }
 
-  /** The high watermark may not stay above a log end that came down, and if it was the end it stays the end. */
+  /**
+   * Sets the high watermark to the log end offset if it is at or above it. This lowers it after a
+   * truncation, and updates its position after a roll.
+   */
   keepHighWatermarkAtEnd(): void {
     if (this.highWatermark >= this.logEndOffset) this.updateHighWatermark(this.logEndOffset)
   }
 
-  /** After an append: the end moved, and the high watermark with it unless it is the caller's. */
+  /**
+   * Moves the high watermark to the log end offset after an append, unless the caller manages it.
+   */
   advanceHighWatermark(): void {
     if (this.#followsLogEnd) this.updateHighWatermark(this.logEndOffset)
   }
@@ -273,17 +336,24 @@ export class LogState {
     )
   }
 
-  /** Nothing was written since the last writer closed the log: there is nothing to make durable. */
+  /**
+   * Whether nothing was written since the last writer closed the log, so that there is nothing to
+   * make durable.
+   */
   get isAsClosed(): boolean {
     return this.#isAsClosed
   }
 
+  /** Throws unless the log is open for writing, and notes that it is about to be changed. */
   ensureWritable(): void {
     this.checkWritable()
     this.#isAsClosed = false
   }
 
-  /** {@link ensureWritable} for who may find nothing to write. */
+  /**
+   * Like {@link ensureWritable}, but does not mark the log as changed, for a caller that may find
+   * nothing to write.
+   */
   checkWritable(): void {
     this.ensureOpen()
     const { dir, readOnly } = this.context
@@ -291,7 +361,9 @@ export class LogState {
     throw new InvalidArgumentError(`the log ${dir} was opened read-only`, { file: dir })
   }
 
-  /** Runs something that writes; a failure in the middle makes the log unusable until it is opened again. */
+  /**
+   * Runs `work`, which changes the log. If it throws, the log is unusable until it is opened again.
+   */
   writing<T>(work: () => T): T {
     this.ensureWritable()
     try {
@@ -317,18 +389,24 @@ export class LogState {
     )
   }
 
-  /** The pass is ended when something else needs the segments for itself. */
+  /**
+   * Registers a pass of the cleaner, so that {@link endCleaning} can abort it when another
+   * operation needs the segments.
+   */
   beginCleaning(steps: Steps<unknown>): void {
     this.endCleaning()
     this.#cleaning = steps
   }
 
-  /** The pass has come to its end, and its memory is free. */
+  /** Forgets a pass that has finished, so that its memory can be freed. */
   cleaned(steps: Steps<unknown>): void {
     if (this.#cleaning === steps) this.#cleaning = undefined
   }
 
-  /** Called before segments are taken away or closed. The log is unusable if the disk keeps what the pass has begun to write. */
+  /**
+   * Aborts the running pass of the cleaner, if any. Call it before segments are removed or closed.
+   * The log becomes unusable if the pass's unfinished files cannot be deleted.
+   */
   endCleaning(): void {
     const steps = this.#cleaning
     this.#cleaning = undefined
@@ -341,12 +419,16 @@ export class LogState {
     }
   }
 
-  /** What is in memory may no longer agree with the files. The appends that wait for a flush are rejected, and so are cut. */
+  /**
+   * Makes the log unusable, because its state in memory may no longer agree with the files. The
+   * appends that wait for a flush are rejected, so they are truncated from the files.
+   */
   fail(): void {
     const wasOpen = this.isOpen
     this.endCleaning()
     this.#status = 'failed'
-    // A replica keeps them, because its followers may have fetched them.
+    // A replica, whose high watermark is set by the caller, keeps those appends, because its
+    // followers may have fetched them.
     if (wasOpen && this.isFlushDue && this.#followsLogEnd) this.#cutRejected(this.highWatermark)
   }
 
@@ -357,7 +439,10 @@ export class LogState {
     this.#cutRejected(offset)
   }
 
-  /** Cuts the files as far as the disk allows. Recovery does the rest of a truncation. */
+  /**
+   * Truncates the files to `offset`, as far as the disk allows. The recovery at the next opening
+   * does the rest of the truncation.
+   */
   #cutRejected(offset: bigint): void {
     const { context, local } = this
     try {
@@ -372,7 +457,10 @@ export class LogState {
     }
   }
 
-  /** Snapshots go before their records, because one beyond the log end would prove a loss after a crash. */
+  /**
+   * Removes the producer snapshots above `offset`. They must be removed before their records,
+   * because after a crash a snapshot beyond the log end would be taken as proof of lost records.
+   */
   removeSnapshotsAbove(offset: bigint): void {
     const { producerState, context } = this
     const doomed = producerState.snapshotOffsets.filter((each) => each > offset)

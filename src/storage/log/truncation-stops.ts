@@ -1,24 +1,39 @@
+/**
+ * Divides a long truncation into shorter ones, so that the broker can serve other requests in
+ * between (`approachTruncation` in storage/log/truncation.ts). A "stop" is an offset to which the
+ * log is truncated on the way to the target.
+ */
 import { isDataError } from '../../base/machine-failure.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
 /** How much one step of a long truncation removes. */
 export interface TruncationStride {
-  /** Whole ones. A large file is freed in the background, so their size does not count. */
+  /**
+   * The number of whole segments in one step. Their size does not matter, because a large file is
+   * freed in the background.
+   */
   readonly segmentCount: number
-  /** Of the segment that stays. Not few: each step replays the producers of what is left of it. */
+  /**
+   * The number of bytes in one step inside the segment that remains. It must not be small, because
+   * each step replays the producer state over what is left of that segment.
+   */
   readonly bytes: number
 }
 
 export const STRIDE: TruncationStride = { segmentCount: 8, bytes: 64 * 1024 * 1024 }
 
-/** Where a truncation to `offset` pauses, from the end on: beginnings of segments or batches above it. */
+/**
+ * Returns the stops of a truncation to `offset`, highest first. Each is the base offset of a
+ * segment or a batch above `offset`.
+ */
 export function truncationStops(
   { local: { segments }, logStartOffset }: LogState,
   offset: bigint,
   { segmentCount, bytes }: TruncationStride,
 ): readonly bigint[] {
-  // A log that pauses at its start has no leader epoch left, by which a leader would see that it must be cut further.
+  // No stop is at or below the log start offset. A log that stopped there would have no leader
+  // epoch left, by which a leader could see that it must be truncated further.
   const least = offset < logStartOffset ? logStartOffset : offset
   const kept = segments.floor(offset)
   const doomed = segments.baseOffsets.filter((base) => base > offset)
@@ -37,7 +52,7 @@ function* stopsInside(segment: LogSegment, offset: bigint, bytes: number): Gener
       if (batch !== undefined) yield batch.baseOffset
     }
   } catch (error) {
-    // Damage in what is cut off does not hinder the cut.
+    // Damage in the part that is removed must not prevent the truncation.
     if (!isDataError(error)) throw error
   }
 }

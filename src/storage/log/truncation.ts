@@ -1,3 +1,10 @@
+/**
+ * Truncates a log, which implements `Log.truncateTo` and `Log.truncateFullyAndStartAt`.
+ *
+ * A broker must not block for long, so it calls `approachTruncation` first. That shortens the log
+ * through a series of intermediate offsets, called stops (storage/log/truncation-stops.ts), and
+ * computes in short steps a `Preparation` for each stop and for the final truncation.
+ */
 import { lowest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
@@ -12,31 +19,44 @@ import type { LogState } from './state.ts'
 import { STRIDE, truncationStops } from './truncation-stops.ts'
 import { closeEndedTransactions } from './ended-transactions.ts'
 
-/** What a truncation to an offset would have to read the log for. */
+/** The facts for which a truncation to `offset` would have to read the log, computed in advance. */
 interface Preparation {
   readonly offset: bigint
-  /** False once the log has changed. */
+  /** Whether the preparation still applies, which it does not once the log has changed. */
   readonly isValid: () => boolean
-  /** Of the segment that will be the last. */
+  /** The largest timestamp that remains in the segment that will be the last, with its offset. */
   largest?: TimestampOffset | undefined
+  /** The producer state at `offset`, if it could be built in advance. */
   producers?: ProducerState
 }
 
 type Known = Pick<Preparation, 'offset' | 'largest'>
 
+/** The most attempts to prepare one truncation while the log keeps changing. */
 const ATTEMPTS = 5
+/** The latest preparation of each log, which the next truncation consumes. */
 const PREPARATIONS = new WeakMap<LogState, Preparation>()
 
-/** By the log end at which a long truncation pauses: what {@link hasNoProducers} said when it began. */
+/**
+ * The result that {@link hasNoProducers} had when a long truncation began, keyed by the log end at
+ * which that truncation has stopped.
+ */
 const HAD_NO_PRODUCERS = new WeakMap<OffsetMetadata, boolean>()
 
-/** Then a truncation replays nothing, as in Kafka. Its stops must not change that: a producer may be missing only there. */
+/**
+ * Whether the log has no producers, in which case a truncation replays nothing, as in Kafka. The
+ * stops of a long truncation must not change the answer, because a producer may be absent only at a
+ * stop.
+ */
 function hasNoProducers(state: LogState): boolean {
   if (state.alwaysRebuilds) return false
   return HAD_NO_PRODUCERS.get(state.local.logEnd) ?? state.producerState.isEmpty
 }
 
-/** See `Log.approachTruncation`. Each stop is a whole truncation, so the log may be led, closed or lost after any step. */
+/**
+ * Implements `Log.approachTruncation`. Each stop is a complete truncation, so after any step the
+ * replica may become leader, or the log may be closed or lost in a crash.
+ */
 export function* approachTruncation(
   state: LogState,
   offset: bigint,
@@ -48,13 +68,15 @@ export function* approachTruncation(
   const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
   if (offset >= end || !goesOn()) return
   unshareNewEnd(state, offset)
-  // No stop lies below the log start, so what retention has left there goes first.
+  // No stop lies below the log start offset, so the segments that retention has left there are
+  // deleted first.
   while (offset < state.logStartOffset && deleteBelowStart(state, stride.segmentCount) > 0) {
     yield
     if (!goesOn()) return
   }
   const largest = local.segments.floor(offset)?.timestampLostBy(offset)
-  // Each cut removes these. Their segments stay until retention looks.
+  // Every truncation removes the snapshots below the log start offset, so do that here in steps.
+  // Their segments stay until retention runs.
   for (const snapshot of state.producerState.snapshotOffsets) {
     if (snapshot >= state.logStartOffset) break
     state.writing(() => state.producerState.removeSnapshotOf(snapshot))
@@ -71,14 +93,18 @@ export function* approachTruncation(
   yield* prepareTruncation(state, { offset, largest }, goesOn)
 }
 
-/** Leaves out a stop that is not prepared: it would read the log at once. */
+/**
+ * Truncates to one stop. A stop without a complete preparation is skipped, because it would have to
+ * read the log in a single step.
+ */
 function stopAt(state: LogState, offset: bigint): void {
   const { local } = state
   const found = takePreparation(state, offset)
   const hadNone = hasNoProducers(state)
   const replays = !hadNone && offset > state.logStartOffset
   if (found?.largest === undefined || (replays && found.producers === undefined)) return
-  // A segment that begins at the stop is gone for a moment.
+  // A segment that begins at the stop is deleted and created again, so a crash in between leaves
+  // the log ending in the segment before.
   const lowestEnd = endBelow(local.segments.lower(offset), offset)
   cut(state, { offset, lowestEnd }, found.producers, () =>
     local.segments.get(offset) === undefined
@@ -94,22 +120,26 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
   return found?.offset === offset && found.isValid() ? found : undefined
 }
 
-/** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
+/**
+ * A truncation may read a whole segment for its largest timestamp, and again for its producers.
+ * This does both in advance, in steps, and stores the result in `PREPARATIONS`.
+ */
 function* prepareTruncation(state: LogState, known: Known, isWanted: () => boolean): Steps<void> {
   const { local, flusher } = state
   const segment = local.segments.floor(known.offset)
-  // A cut syncs what stays of its file, and what the flusher has left. A failure ends the log.
+  // The truncation would block on syncing the remainder of its file, and on the flusher's queued
+  // jobs, so wait for those here. A failed sync makes the log unusable.
   const isInside = segment !== undefined && segment.baseOffset < known.offset
   if (flusher !== undefined)
     yield isInside ? flusher.syncFile(segment.file).catch(() => undefined) : flusher.done
-  // Retention and compaction change the segments meanwhile.
+  // Retention and compaction may change the segments between steps, which invalidates an attempt.
   for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
     state.endCleaning()
     if (yield* tryToPrepare(state, known, isWanted)) return
   }
 }
 
-/** @returns false if it was disturbed */
+/** Makes one attempt to prepare a truncation. Returns false if the log changed meanwhile. */
 function* tryToPrepare(state: LogState, known: Known, isWanted: () => boolean): Steps<boolean> {
   const { local, logStartOffset, logEndOffset } = state
   if (known.offset >= logEndOffset) return true
@@ -134,7 +164,7 @@ function* tryToPrepare(state: LogState, known: Known, isWanted: () => boolean): 
     }
     return false
   } catch (error) {
-    // The truncation meets the same.
+    // The truncation itself will run into the same error, and report it.
     if (!(error instanceof KafkatsError)) throw error
     return true
   } finally {
@@ -155,7 +185,8 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   const snapshot = producerState.snapshotOffsets.findLast(
     (each) => each > logStartOffset && each <= offset,
   )
-  // A replay that begins in an earlier segment writes snapshots on its way, and a draft writes none.
+  // A replay that begins in an earlier segment must write snapshots on its way, which the read-only
+  // draft of the state cannot do.
   if ((snapshot ?? logStartOffset) < segment.baseOffset) return
   const producers = producerState.draft()
   yield* rebuildProducerState({
@@ -166,7 +197,8 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
     producerState: producers,
     highWatermark: state.highWatermark,
   })
-  // A draft passes over a snapshot that it cannot read.
+  // The draft skips a snapshot that it cannot read, so the truncation must then load the state
+  // itself.
   if (producers.latestSnapshotOffset !== snapshot) return
   yield* producers.prepareSnapshot()
   preparation.producers = producers
@@ -196,7 +228,10 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   return true
 }
 
-/** The segment that will be the active one needs its own files even if it loses no byte, because appends follow. */
+/**
+ * Gives the segment that will become active its own copy of any hard-linked files. It needs that
+ * even if it loses no byte, because appends follow.
+ */
 function unshareNewEnd(state: LogState, offset: bigint): void {
   state.ensureWritable()
   // The cleaner may be reading the file that is replaced.
@@ -204,6 +239,11 @@ function unshareNewEnd(state: LogState, offset: bigint): void {
   state.local.segments.floor(offset)?.unshare()
 }
 
+/**
+ * Performs a truncation, with `cutSegments` changing the segments themselves. `lowestEnd` is the
+ * lowest offset at which the log may end afterwards, or after a crash in between. `producers` is
+ * the prepared producer state, if there is one.
+ */
 function cut(
   state: LogState,
   { offset, lowestEnd }: { readonly offset: bigint; readonly lowestEnd: bigint },
@@ -252,13 +292,19 @@ export function truncateFullyAndStartAt(
   })
 }
 
-/** A stored start beyond the log end would hide the next records. */
+/**
+ * Lowers the stored log start offset to the new end of the log. A stored start beyond the end would
+ * hide the next records.
+ */
 function lowerStoredStart(state: LogState, endOffset: bigint): void {
   if (endOffset >= state.logStartOffset) return
   state.updateStoredStart?.((stored) => (stored === undefined ? stored : lowest(stored, endOffset)))
 }
 
-/** What other threads sync does not count after a truncation, so it is done here. */
+/**
+ * Finishes the outstanding syncs on this thread, because a background sync no longer raises the
+ * recovery point after a truncation.
+ */
 function settle(state: LogState): void {
   state.flusher?.settle()
   if (state.isFlushDue) flush(state)

@@ -15,30 +15,38 @@ import { UnknownMarkerError } from './unknown-marker.ts'
 import type { ProducerStateEntry } from './state-entry.ts'
 import type { Verifications } from './verification.ts'
 
-/** `transaction.version` from which the end of a transaction has an epoch of its own. Kafka: KIP-890 */
+/**
+ * The `transaction.version` from which the coordinator bumps the producer epoch at the end of each
+ * transaction. Kafka: KIP-890
+ */
 const EPOCH_BUMP_VERSION = 2
-/** It cannot be raised. */
+/** The highest producer epoch, which cannot be bumped. */
 const LAST_EPOCH = 0x7fff
 
-/** Who appends; it decides which checks are made. Kafka: storage/internals/log/AppendOrigin.java */
+/**
+ * The source of an append, which decides which checks are made. Kafka:
+ * storage/internals/log/AppendOrigin.java
+ */
 export type AppendOrigin = 'client' | 'coordinator' | 'replication'
 
 /** A transaction that a marker has just ended. */
 export interface CompletedTxn {
   readonly producerId: bigint
   readonly firstOffset: bigint
-  /** Offset of the marker. */
+  /** The offset of the marker. */
   readonly lastOffset: bigint
   readonly isAborted: boolean
 }
 
-/** A transaction that data has just begun. */
+/** A transaction that a data batch has just begun. */
 export interface StartedTxn {
   readonly producerId: bigint
   readonly firstOffset: bigint
 }
 
-/** Throws ProducerFencedError for an epoch below the one that the log knows of a producer. */
+/**
+ * Throws ProducerFencedError if `producerEpoch` is below the producer's latest epoch in the log.
+ */
 export function refuseOldEpoch(
   known: ProducerStateEntry | undefined,
   producerEpoch: number,
@@ -52,7 +60,8 @@ export function refuseOldEpoch(
 }
 
 /**
- * Gathers and checks what one append does to one producer, before any of it takes effect.
+ * Validates the batches of one producer in one append, and collects their effect on its state,
+ * before any of it is applied.
  *
  * Kafka: storage/internals/log/ProducerAppendInfo.java
  */
@@ -63,7 +72,10 @@ export class ProducerAppendInfo {
   readonly #verification: ReturnType<Verifications['get']>
   readonly #started: StartedTxn[] = []
 
-  /** @param verification if the producer's transaction was looked up for a first batch */
+  /**
+   * @param verification the producer's verification entry, if its transaction is being verified
+   * with the coordinator
+   */
   constructor(
     current: ProducerStateEntry,
     origin: AppendOrigin,
@@ -79,7 +91,7 @@ export class ProducerAppendInfo {
     return this.#current.producerId
   }
 
-  /** The producer's state with this append; its batches are those of this append alone. */
+  /** The producer's state after this append. It lists only the batches of this append. */
   get entry(): ProducerStateEntry {
     return this.#updated
   }
@@ -88,14 +100,18 @@ export class ProducerAppendInfo {
     return this.#started
   }
 
-  /** Takes a transaction that has just ended out of {@link startedTransactions}. @returns false if it began before this append */
+  /**
+   * Removes a transaction that has just ended from {@link startedTransactions}. Returns false if it
+   * began before this append.
+   */
   forget({ firstOffset }: CompletedTxn): boolean {
     return this.#started.at(-1)?.firstOffset === firstOffset && this.#started.pop() !== undefined
   }
 
   /**
-   * Checks `batch` and adds its effect; returns the transaction that it ends. An empty control batch does nothing.
-   * @param transactionVersion of that transaction, see `LogAppend`
+   * Validates `batch`, and adds its effect. Returns the transaction that it ends, if any. An empty
+   * control batch does nothing.
+   * @param transactionVersion the version of that transaction; see `LogAppend.transactionVersion`
    */
   append(batch: Batch, transactionVersion = 0): CompletedTxn | undefined {
     if (!batch.isControl) {
@@ -173,8 +189,8 @@ export class ProducerAppendInfo {
   }
 
   /**
-   * The coordinator raises the epoch to end a transaction. A marker in the transaction's own epoch is a late one, of the
-   * transaction before.
+   * Checks that a marker has a bumped epoch. The coordinator bumps the epoch to end a transaction,
+   * so a marker with the open transaction's own epoch is a late marker of the previous transaction.
    */
   #checkBumped({ producerEpoch, baseOffset }: Batch): void {
     const { currentTxnFirstOffset, producerEpoch: known } = this.#updated
@@ -212,7 +228,10 @@ export class ProducerAppendInfo {
     }
   }
 
-  /** The first batch of a transaction in this partition may not come after one that is still missing. */
+  /**
+   * Checks that the first batch of a transaction in this partition does not overtake an earlier
+   * batch that has not been appended yet.
+   */
   #checkVerifiedSequence(firstSequence: number, offset: bigint): void {
     const verification = this.#verification
     if (verification === undefined) return

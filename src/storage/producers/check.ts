@@ -1,3 +1,7 @@
+/**
+ * Validates an append against the producer state (duplicates, epochs, sequences and transactions),
+ * before anything is written.
+ */
 import { InvalidTxnStateError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { EngineRules } from '../config/kafka-version.ts'
@@ -11,10 +15,13 @@ import {
 import type { BatchMetadata, ProducerStateEntry } from './state-entry.ts'
 import type { VerificationGuard, Verifications } from './verification.ts'
 
-/** What an append would do to the producers, or the stored batch that it repeats. */
+/**
+ * The result of the check: either the effect that the append would have on its producers and
+ * transactions, or the stored batch of which it is a duplicate.
+ */
 export type ProducerCheck =
   | {
-      /** In the order in which Kafka takes them over. */
+      /** The updates of the producers, in the order in which Kafka applies them. */
       readonly producers: readonly ProducerAppendInfo[]
       readonly completed: readonly CompletedTxn[]
     }
@@ -24,13 +31,19 @@ export type ProducerCheck =
 export interface KnownProducers {
   producer(producerId: bigint): ProducerStateEntry | undefined
   prepareUpdate(producerId: bigint, origin: AppendOrigin): ProducerAppendInfo
-  /** Undefined unless the producer's transaction was looked up for a first batch. */
+  /**
+   * Returns the producer's verification entry, or undefined unless its transaction is being
+   * verified with the coordinator.
+   */
   verification(producerId: bigint): ReturnType<Verifications['get']>
 }
 
 export interface ProducerCheckOptions {
   readonly origin: AppendOrigin
-  /** Refuse a transactional batch unless its transaction is open here or was looked up; false by default. */
+  /**
+   * Whether a transactional batch is rejected unless its transaction is open in this log or has
+   * been verified; false by default. A guard requires that very verification.
+   */
   readonly requireVerified?: boolean | VerificationGuard | undefined
   /** See `LogAppend.transactionVersion`. */
   readonly transactionVersion?: number | undefined
@@ -38,11 +51,11 @@ export interface ProducerCheckOptions {
 
 const NOTHING: ProducerCheck = { producers: [], completed: [] }
 
-/** Its record has 17 bytes. */
+/** The limit for decompressing a control batch. A marker's record has only 17 bytes. */
 const MAX_MARKER_BYTES = 1024
 
 /**
- * Checks an append against the producers known without changing them.
+ * Checks an append against the known producers, without changing them.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, analyzeAndValidateProducerState
  */
@@ -54,7 +67,7 @@ export function checkProducers(
 ): ProducerCheck {
   let producers: JavaLongHashMap<ProducerAppendInfo> | undefined
   const completed: CompletedTxn[] = []
-  // Most appends have one batch, and one producer needs no order.
+  // Most appends have one batch, and so one producer, which needs no ordered map.
   const isAlone = batches.length === 1
   for (const batch of batches) {
     if (!batch.hasProducerId) continue
@@ -70,7 +83,8 @@ export function checkProducers(
     )
       refuseOldEpoch(known.producer(producerId), batch.producerEpoch, batch.baseOffset)
     if (requireVerified !== false) checkVerified(known, batch, requireVerified)
-    // No Kafka compresses a marker. It is unpacked with the append, and with each replay of the producers.
+    // Kafka never compresses a marker. A compressed one must be small, because it is decompressed
+    // during the append and at each replay of the producer state.
     if (origin === 'replication' && batch.isControl && batch.compressionType !== 'none')
       Array.from(batch.records({ maxDecompressedBytes: MAX_MARKER_BYTES }))
     let info = producers?.get(producerId)

@@ -5,7 +5,7 @@ interface Node<V> {
   readonly hash: number
   value: V
   next: Node<V> | undefined
-  /** Of the first of a bucket: the last. */
+  /** The previous node of the bucket. In the bucket's first node, it is the last node. */
   before: Node<V> | undefined
 }
 
@@ -16,7 +16,10 @@ const MAX_CAPACITY = 1 << 30
 /** A table smaller than this grows when a bucket gets its ninth key. */
 const MIN_TREEIFY_CAPACITY = 64
 const TREEIFY_THRESHOLD = 8
-/** Of one `Map`. V8 grows it in one step, which took 50 ms for 260,000. */
+/**
+ * The most keys in one `Map` of `#overflow`. V8 grows a `Map` in a single step, which took 50 ms
+ * for 260,000 keys.
+ */
 const FAR_KEYS = 32_768
 
 /**
@@ -31,7 +34,10 @@ const FAR_KEYS = 32_768
  */
 export class JavaLongHashMap<V> {
   #table: Table<V> = []
-  /** At least those behind the first eight of their buckets: a client may choose ids that all fall into the same. */
+  /**
+   * An index that holds at least the nodes beyond the first eight of their buckets. It keeps
+   * lookups fast if a client chooses ids that all fall into the same bucket.
+   */
   #far: Map<string, Node<V>>[] | undefined
   #size = 0
 
@@ -39,12 +45,15 @@ export class JavaLongHashMap<V> {
     return this.#size
   }
 
-  /** While it stays the same, {@link values} gives each key that stays once, whatever else is put or deleted. */
+  /**
+   * The number of buckets. While it stays the same, {@link values} yields each remaining key
+   * exactly once, whatever else is put or deleted meanwhile.
+   */
   get capacity(): number {
     return this.#table.length
   }
 
-  /** Below {@link capacity}, once there has been a key. */
+  /** Returns the bucket of a key, which is below {@link capacity} once the map has had a key. */
   bucketOf(key: bigint): number {
     return hashOf(key) & (this.#table.length - 1)
   }
@@ -66,7 +75,7 @@ export class JavaLongHashMap<V> {
     return this.#far?.find((each) => each.has(name))?.get(name)
   }
 
-  /** Sets the value of a key; an existing key keeps its place. */
+  /** Sets the value of a key. An existing key keeps its place in the order. */
   put(key: bigint, value: V): void {
     const hash = hashOf(key)
     const known = this.#find(key, hash)
@@ -88,7 +97,7 @@ export class JavaLongHashMap<V> {
     if (this.#size > this.#table.length * 0.75) this.#grow()
   }
 
-  /** Doubles the table; keys of one bucket keep their order in the two it becomes. */
+  /** Doubles the table. Each bucket is split in two, in which its keys keep their order. */
   #grow(): void {
     if (this.#table.length >= MAX_CAPACITY) return
     const table = emptyTable<V>(this.#table.length * 2)
@@ -128,14 +137,20 @@ export class JavaLongHashMap<V> {
     this.#size = 0
   }
 
-  /** Keys and values in Java's order. The map must not be changed meanwhile, but values may be replaced. */
+  /**
+   * Yields the keys and values in Java's order. No key may be added or deleted meanwhile, but
+   * values may be replaced.
+   */
   *entries(): Generator<[bigint, V], void, void> {
     for (const first of this.#table) {
       for (let node = first; node !== undefined; node = node.next) yield [node.key, node.value]
     }
   }
 
-  /** Values in the same order, of the buckets from `from` up to but excluding `to`. The one that was just given may be deleted. */
+  /**
+   * Yields the values of the buckets from `from` up to `to`, which is excluded, in Java's order.
+   * The entry that was just yielded may be deleted.
+   */
   *values(from = 0, to = MAX_CAPACITY): Generator<V, void, void> {
     const table = this.#table
     for (let bucket = from; bucket < to && bucket < table.length; bucket++) {

@@ -4,12 +4,16 @@ import type { KnownProducers } from './check.ts'
 import { ProducerStateEntry } from './state-entry.ts'
 import type { Verifications } from './verification.ts'
 
-/** Producers as they will be once appends that were accepted, but not written yet, are in the log. */
+/**
+ * The producer state as it will be once the appends that were accepted, but not written yet, are in
+ * the log. It lets storage/log/append.ts check several appends in a row before it writes them
+ * together.
+ */
 export class PendingProducers implements KnownProducers {
   readonly #known: KnownProducers
   readonly #changed = new Map<string, ProducerStateEntry>()
 
-  /** @param known without what is pending; it is not changed */
+  /** @param known the state without the pending appends, which this class does not change */
   constructor(known: KnownProducers) {
     this.#known = known
   }
@@ -27,7 +31,7 @@ export class PendingProducers implements KnownProducers {
     return this.#known.verification(producerId)
   }
 
-  /** Counts with what one append gathered. */
+  /** Applies the producer updates of one accepted append. */
   add(producers: readonly ProducerAppendInfo[]): void {
     for (const { producerId, entry } of producers) {
       const next = (this.producer(producerId) ?? new ProducerStateEntry(producerId)).copy()

@@ -8,24 +8,35 @@ import {
 } from './snapshot.ts'
 import type { ProducerStateEntry } from './state-entry.ts'
 
+/** The number of consecutive buckets of the producer map that form one page. */
 const BUCKETS_A_PAGE = 2048
 
 interface Page {
-  /** Undefined while they are encoded. */
+  /** The page's encoded entries. It is undefined while the page is being encoded. */
   pieces?: readonly Buffer[]
 }
 
 /**
- * The entries of the next snapshot, encoded ahead of a roll. A coordinator appends meanwhile, so a producer that changes costs only its
- * page: those in the same buckets of the map.
+ * Encodes the entries of the next producer snapshot in steps, ahead of a roll, so that the roll
+ * does not block for long.
+ *
+ * A coordinator may append meanwhile. The entries are therefore cached in pages, each for a range
+ * of buckets of the producer map, and a producer that changes invalidates only its own page.
  */
 export class SnapshotDraft {
-  /** A roll has prepared it, and has not written it yet. */
+  /** Whether a roll has prepared this draft, and has yet to write it. */
   isAwaited = false
   readonly #producers: JavaLongHashMap<ProducerStateEntry>
-  /** Of the map when the pages were made. */
+  /**
+   * The capacity that the map had when the pages were made. Any other capacity invalidates them
+   * all.
+   */
   #capacity = 0
   #pages: (Page | undefined)[] = []
+  /**
+   * Whether the pages hold a producer that has expired, so that they must be dropped after the next
+   * snapshot.
+   */
   #hasExpired = false
 
   constructor(producers: JavaLongHashMap<ProducerStateEntry>) {
@@ -37,18 +48,23 @@ export class SnapshotDraft {
     return this.#current().every((page) => page?.pieces !== undefined)
   }
 
-  /** The producer was added, changed or removed. */
+  /** Invalidates the page of a producer that was added, changed or removed. */
   changed(producerId: bigint): void {
     this.#current()[Math.floor(this.#producers.bucketOf(producerId) / BUCKETS_A_PAGE)] = undefined
   }
 
-  /** The producer was removed for its age. A snapshot that is awaited may still have it: its reader drops it, too. */
+  /**
+   * Handles the removal of an expired producer. A draft that a roll is waiting for may keep it,
+   * because loading the snapshot drops expired producers too.
+   */
   expired(producerId: bigint): void {
     if (this.isAwaited) this.#hasExpired = true
     else this.changed(producerId)
   }
 
-  /** Encodes each missing page once, with a pause after each {@link PRODUCERS_PER_STEP}. */
+  /**
+   * Encodes each missing page once, and yields after every {@link PRODUCERS_PER_STEP} producers.
+   */
   *encode(): Generator<void, void, void> {
     let count = 0
     for (let i = 0; i < this.#current().length; i++) {
@@ -67,7 +83,10 @@ export class SnapshotDraft {
     }
   }
 
-  /** All entries, in order. */
+  /**
+   * Encodes the pages that are still missing, and returns all entries in order, as consecutive
+   * buffers.
+   */
   pieces(): readonly Buffer[] {
     runToCompletion(this.encode())
     const pieces = this.#pages.flatMap((page) => page?.pieces ?? [])

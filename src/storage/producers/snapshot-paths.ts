@@ -4,11 +4,14 @@ import { offsetOfFileName, SNAPSHOT_SUFFIX } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
 /**
- * The producer snapshots of a partition by their offsets. They are kept in order, because recovery
- * asks for the newest one at each of thousands of segments.
+ * The paths of a partition's producer snapshots, by their offsets. The offsets are kept sorted,
+ * because recovery asks for the newest one at each of thousands of segments.
  */
 export class SnapshotPaths {
-  /** A name that Kafka's loader takes may have another form than the one it is written with. */
+  /**
+   * Each path is stored, because Kafka's loader also accepts file names in another form than the
+   * one that it writes.
+   */
   readonly #paths = new Map<bigint, string>()
   readonly #offsets: bigint[] = []
 
@@ -21,12 +24,12 @@ export class SnapshotPaths {
     return found
   }
 
-  /** Rising. The list changes with the snapshots. */
+  /** The offsets in ascending order. This is the live list, which changes with the snapshots. */
   get offsets(): readonly bigint[] {
     return this.#offsets
   }
 
-  /** The offsets that are not in (`from`, `to`], rising. */
+  /** Returns the offsets that are at most `from` or above `to`, in ascending order. */
   outside(from: bigint, to: bigint): bigint[] {
     const below = countUpTo(this.#offsets, from)
     const upTo = Math.max(below, countUpTo(this.#offsets, to))

@@ -39,32 +39,39 @@ export const SNAPSHOT_VERSION = 1
 export const SNAPSHOT_ENTRY_BYTES = 46
 const CRC_POSITION = 2
 const ENTRIES_POSITION = 6
-/** Where the checksum begins, and the count before the entries. */
+/**
+ * The size of the version, the CRC and the count. The bytes that the CRC covers begin with the
+ * count, at `ENTRIES_POSITION`.
+ */
 const HEADER_BYTES = 10
 
+/** The number of producers after which a generator that works through them yields. */
 export const PRODUCERS_PER_STEP = 2000
 const BYTES_PER_STEP = 1 << 20
 
-/** More than twenty million producers. */
+/**
+ * The largest snapshot file that is read, which is enough for more than twenty million producers.
+ */
 const MAX_SNAPSHOT_BYTES = 1 << 30
 
 /**
- * The entries of a snapshot. Bytes after them are allowed if the checksum covers them, as in Kafka.
- * @param file for errors
- * @throws CorruptSnapshotError for anything wrong, an unknown version too
+ * Decodes the entries of a snapshot. As in Kafka, bytes after them are allowed if the checksum
+ * covers them.
+ * @param file the file's path, for error messages
+ * @throws CorruptSnapshotError for any fault, including an unknown version
  */
 export function readProducerSnapshot(bytes: Buffer, file?: string): ProducerSnapshotEntry[] {
   return [...entriesIn(bytes, file)]
 }
 
-/** A snapshot has its format, but not the checksum that it stores. */
+/** The error for a snapshot that is well-formed, but does not match its stored checksum. */
 export class SnapshotCrcError extends CorruptSnapshotError {
   override readonly name = 'CorruptSnapshotError'
 }
 
 /**
- * Checks the whole before it gives the first.
- * @param crc of the file, if it is known
+ * Yields the entries of a snapshot. The whole snapshot is validated before the first entry.
+ * @param crc the checksum of the file, if the caller has computed it
  */
 function* entriesIn(
   bytes: Buffer,
@@ -120,10 +127,10 @@ function headerOf(pieces: readonly Buffer[]): Buffer {
   return header
 }
 
-/** Entries as a snapshot has them, without its header. */
+/** Encodes entries in the layout of a snapshot, without the file's header. */
 export function encodeSnapshotEntries(entries: readonly ProducerSnapshotEntry[]): Buffer {
   const bytes = Buffer.allocUnsafe(entries.length * SNAPSHOT_ENTRY_BYTES)
-  // Writes an int64 in a fraction of the time that a Buffer takes.
+  // A DataView writes an int64 in a fraction of the time that a Buffer takes.
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   let at = 0
   for (const entry of entries) {
@@ -150,12 +157,15 @@ export function checkSnapshotFile(fileSystem: FileSystem, path: string): void {
   eachOfSnapshotFile(fileSystem, path)[Symbol.iterator]().next()
 }
 
-/** {@link readSnapshotFile}, which decodes each entry when it is asked for. */
+/** Like {@link readSnapshotFile}, but decodes each entry only when it is requested. */
 function eachOfSnapshotFile(fileSystem: FileSystem, path: string): Iterable<ProducerSnapshotEntry> {
   return entriesIn(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
 }
 
-/** {@link eachOfSnapshotFile}, which reads a large file in steps, and keeps nothing of what follows the entries. */
+/**
+ * Like {@link eachOfSnapshotFile}, but reads a large file in steps, and does not keep the bytes
+ * that follow the entries.
+ */
 export function* readSnapshotInSteps(
   fileSystem: FileSystem,
   path: string,
@@ -164,7 +174,7 @@ export function* readSnapshotInSteps(
   if (size <= BYTES_PER_STEP || size > MAX_SNAPSHOT_BYTES)
     return eachOfSnapshotFile(fileSystem, path)
   const piece = zeroedBuffer(BYTES_PER_STEP)
-  // No file stays open in a pause: the steps may be given up.
+  // The file is opened for each read, because the caller may abandon the generator between steps.
   const readAt = (position: number): Buffer =>
     closeAfter(fileSystem.open(path, 'read'), (file) =>
       piece.subarray(0, file.read(piece, 0, piece.length, position)),
@@ -185,10 +195,11 @@ export function* readSnapshotInSteps(
 }
 
 /**
- * Writes a snapshot in place; a snapshot torn by a crash fails its checksum, and an older one or the log replaces it.
- * An existing file is emptied first (Kafka does not, and leaves the tail of a longer one in place).
- * @param pieces from {@link encodeSnapshotEntries}
- * @param options.sync return when it is on the disk
+ * Writes a snapshot directly to its final path. A snapshot that a crash tears fails its checksum,
+ * and the state is then rebuilt from an older one or from the log. An existing file is emptied
+ * first, unlike in Kafka, which leaves the tail of a longer file in place.
+ * @param pieces results of {@link encodeSnapshotEntries}
+ * @param options.sync whether to return only when the file is durable
  */
 export function writeSnapshotFile(
   fileSystem: FileSystem,
@@ -198,7 +209,8 @@ export function writeSnapshotFile(
 ): void {
   let file = fileSystem.open(path, 'create')
   try {
-    // ext4 begins to write a file out when it is closed after a truncation, and the caller waits for that.
+    // Truncate only a file that has content. After a truncation ext4 starts writing the file out
+    // when it is closed, and the caller would wait for that.
     if (file.size() > 0) {
       file = unshare(fileSystem, path, file)
       file.truncate(0)

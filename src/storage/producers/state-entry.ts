@@ -1,19 +1,21 @@
 import { NO_PRODUCER_EPOCH, NO_SEQUENCE, NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { decrementSequence } from '../../records/sequences.ts'
 
-/** How many of a producer's newest batches are remembered to recognise a batch sent again. */
+/**
+ * The number of a producer's newest batches that are remembered in order to recognize a duplicate.
+ */
 export const NUM_BATCHES_TO_RETAIN = 5
 
 /** One remembered batch. Kafka: storage/internals/log/BatchMetadata.java */
 export interface BatchMetadata {
   readonly lastSequence: number
   readonly lastOffset: bigint
-  /** lastOffset - baseOffset. */
+  /** The batch's last offset minus its base offset. */
   readonly offsetDelta: number
   readonly timestamp: bigint
 }
 
-/** Offset of the first record that the batch ever had. */
+/** Returns the batch's base offset. */
 export function firstOffsetOf(batch: BatchMetadata): bigint {
   return batch.lastOffset - BigInt(batch.offsetDelta)
 }
@@ -23,7 +25,8 @@ function firstSequenceOf(batch: BatchMetadata): number {
 }
 
 /**
- * What the log knows of one producer: at most {@link NUM_BATCHES_TO_RETAIN} batches, all of `producerEpoch`, oldest first.
+ * The state of one producer in a log. It holds at most {@link NUM_BATCHES_TO_RETAIN} batches,
+ * oldest first, which all have `producerEpoch`.
  *
  * Kafka: storage/internals/log/ProducerStateEntry.java
  */
@@ -32,7 +35,7 @@ export class ProducerStateEntry {
   producerEpoch: number
   coordinatorEpoch: number
   lastTimestamp: bigint
-  /** First offset of the open transaction. */
+  /** The first offset of the producer's open transaction, or undefined if it has none. */
   currentTxnFirstOffset: bigint | undefined
   #batches: BatchMetadata[]
 
@@ -66,7 +69,7 @@ export class ProducerStateEntry {
     return this.#batches.at(-1)?.lastSequence ?? NO_SEQUENCE
   }
 
-  /** {@link currentTxnFirstOffset} as DescribeProducers has it: −1 for none. */
+  /** {@link currentTxnFirstOffset} in the form of DescribeProducers, with -1 for none. */
   get currentTxnStartOffset(): bigint {
     return this.currentTxnFirstOffset ?? -1n
   }
@@ -75,7 +78,7 @@ export class ProducerStateEntry {
     return this.#batches.at(-1)?.lastOffset ?? -1n
   }
 
-  /** The same producer without its batches, to gather the effects of one append. */
+  /** Returns a copy without batches, in which the effects of one append are collected. */
   withoutBatches(): ProducerStateEntry {
     return new ProducerStateEntry(this.producerId, {
       producerEpoch: this.producerEpoch,
@@ -85,7 +88,7 @@ export class ProducerStateEntry {
     })
   }
 
-  /** The same producer, to be changed apart from this one. */
+  /** Returns a copy that can be changed independently. */
   copy(): ProducerStateEntry {
     return new ProducerStateEntry(this.producerId, this)
   }
@@ -96,7 +99,7 @@ export class ProducerStateEntry {
     this.lastTimestamp = batch.timestamp
   }
 
-  /** Takes over what one append gathered in `next`. */
+  /** Applies the changes that one append has collected in `next`. */
   update(next: ProducerStateEntry): void {
     this.#updateEpoch(next.producerEpoch)
     for (const batch of next.#batches) this.#push(batch)
@@ -105,7 +108,7 @@ export class ProducerStateEntry {
     this.lastTimestamp = next.lastTimestamp
   }
 
-  /** A transaction marker: the transaction is over. */
+  /** Applies a transaction marker, which ends the open transaction. */
   endTransaction(producerEpoch: number, coordinatorEpoch: number, timestamp: bigint): void {
     this.#updateEpoch(producerEpoch)
     this.coordinatorEpoch = coordinatorEpoch
@@ -113,7 +116,10 @@ export class ProducerStateEntry {
     this.lastTimestamp = timestamp
   }
 
-  /** The remembered batch with the sequences of `batch`, when the epoch is the same. */
+  /**
+   * Returns the remembered batch that has the same epoch and sequences as `batch`, or undefined if
+   * there is none.
+   */
   findDuplicateBatch(batch: Batch): BatchMetadata | undefined {
     if (batch.producerEpoch !== this.producerEpoch) return undefined
     const { baseSequence, lastSequence } = batch
@@ -130,7 +136,7 @@ export class ProducerStateEntry {
 
   #push(batch: BatchMetadata): void {
     if (this.#batches.length === NUM_BATCHES_TO_RETAIN) this.#batches.shift()
-    // Many producers send one batch only, and a push would make room for 17.
+    // Many producers send only one batch, and a `push` would make V8 allocate room for 17.
     if (this.#batches.length === 0) this.#batches = [batch]
     else this.#batches.push(batch)
   }

@@ -1,18 +1,23 @@
+/**
+ * Checks the transactions that a producer state lists as open against the batches in the log. A
+ * stale snapshot can list one that has ended, or whose batches are all gone.
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { StartedTxn } from './append-info.ts'
 
-/** What the log holds of a transaction that a producer state has as open. */
+/** The evidence in the log for a transaction that a producer state lists as open. */
 export interface TransactionTrace extends StartedTxn {
-  /** The offset of the marker that has ended it after all. */
+  /** The offset of the marker that has ended the transaction, if one was found. */
   markerOffset?: bigint
-  /** False if its batches are all gone. */
+  /** Whether any of the transaction's data batches is still in the log. */
   hasBatch: boolean
 }
 
 /**
- * Looks for the batches and markers of transactions below `endOffset`. It reads the batch headers from the oldest one on, and
- * nothing without a transaction. The result is empty if damage hides a part of them.
+ * Looks for the batches and markers of the `open` transactions below `endOffset`. It reads the
+ * batch headers from the segment of the oldest transaction on, and reads nothing if `open` is
+ * empty. The result is empty if damage hides some of the headers.
  */
 export function traceTransactions(
   segments: readonly LogSegment[],
@@ -27,7 +32,8 @@ export function traceTransactions(
   for (const [i, segment] of segments.entries()) {
     if (segment.baseOffset >= endOffset) break
     if ((segments[i + 1]?.baseOffset ?? endOffset) <= from) continue
-    // An index could be wrong, and opening one for writing may change its file.
+    // The segment is scanned from its start, because an index could be wrong, and opening one for
+    // writing may change its file.
     using scanner = segment.scanner({ read: 'headers' })
     try {
       for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {

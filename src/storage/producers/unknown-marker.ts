@@ -1,6 +1,9 @@
 import { InvalidTxnStateError } from '../../base/errors.ts'
 
-/** A producer's control batch has a type that no known Kafka writes. */
+/**
+ * The error for a producer's control batch whose type no known release of Kafka writes. It keeps
+ * its parent's `name`, because the subclass is not public.
+ */
 export class UnknownMarkerError extends InvalidTxnStateError {
   override readonly name = 'InvalidTxnStateError'
 }

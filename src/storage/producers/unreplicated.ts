@@ -1,26 +1,30 @@
 interface EndedTxn {
   readonly firstOffset: bigint
-  /** Of its marker. */
+  /** The offset of the transaction's marker. */
   readonly lastOffset: bigint
 }
 
 /**
- * Transactions whose markers the high watermark has not passed. Each fetch asks for the oldest, and there may be hundreds of thousands.
+ * The ended transactions whose markers the high watermark has not passed, which hold back the last
+ * stable offset. Each fetch asks for the oldest, and there may be hundreds of thousands.
  *
  * Kafka: storage/internals/log/ProducerStateManager.java, unreplicatedTxns
  */
 export class UnreplicatedTxns {
-  /** Both offsets rise. A transaction that lies within another is left out: it is never the oldest. */
+  /**
+   * The transactions, in ascending order of both offsets. A transaction that lies within another is
+   * left out, because it is never the oldest.
+   */
   readonly #txns: EndedTxn[] = []
 
-  /** Of the oldest; undefined if there is none. */
+  /** The first offset of the oldest transaction, or undefined if there is none. */
   get firstOffset(): bigint | undefined {
     return this.#txns[0]?.firstOffset
   }
 
   add({ firstOffset, lastOffset }: EndedTxn): void {
     const txns = this.#txns
-    // The end of the list, unless offsets are damaged.
+    // `end` is the end of the list, unless offsets are damaged.
     const end = txns.findLastIndex((each) => each.lastOffset <= lastOffset) + 1
     const next = txns[end]
     if (next !== undefined && next.firstOffset <= firstOffset) return
@@ -28,7 +32,7 @@ export class UnreplicatedTxns {
     txns.splice(start, end - start, { firstOffset, lastOffset })
   }
 
-  /** Removes those whose markers lie below an offset. */
+  /** Removes the transactions whose markers lie below `offset`. */
   removeBelow(offset: bigint): void {
     const txns = this.#txns
     if (txns.length === 0) return

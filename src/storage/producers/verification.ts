@@ -1,44 +1,65 @@
+/**
+ * The verification of transactions (KIP-890). Before a broker appends the first batch of a
+ * transaction to a partition, it asks the coordinator whether the partition is part of that
+ * transaction. This file tracks those requests, so that the batch is rejected if a marker ends the
+ * transaction in between.
+ */
 import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import type { Batch } from '../../records/batch.ts'
 import { int64Key } from '../../base/collections/safe-key.ts'
 
-/** What a transactional producer is about to append to a partition in which it has no open transaction. */
+/**
+ * The first batch that a transactional producer is about to append to a partition in which it has
+ * no open transaction.
+ */
 export interface VerificationRequest {
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly baseSequence: number
-  /** The producer follows KIP-890: each transaction has its own epoch. */
+  /**
+   * Whether the producer uses transaction version 2 of KIP-890, where each transaction has its own
+   * epoch.
+   */
   readonly supportsEpochBump: boolean
 }
 
 /**
- * What a log had of a producer's verification when a batch was asked about. A marker ends it, and one that another request begins
- * afterwards does not count for that batch.
+ * Identifies the verification that was in progress when the coordinator was asked about a batch. A
+ * marker ends that verification, and a new one that another request starts afterwards does not
+ * count for that batch.
  *
  * Kafka: storage/internals/log/VerificationGuard.java
  */
 export interface VerificationGuard {
-  /** Compared by identity. */
+  /** The verification's entry, which is compared by identity. */
   readonly entry: object | undefined
 }
 
-/** A producer whose transaction is being looked up, so that its first batch can be accepted. */
+/**
+ * The state of a producer whose transaction is being verified, until its first batch is accepted.
+ */
 interface VerificationEntry {
   producerEpoch: number
-  /** The lowest first sequence that was sent while no batch was accepted. */
+  /**
+   * The lowest base sequence of the batches that the producer has sent, none of which has been
+   * accepted yet.
+   */
   lowestSequence: number
   readonly supportsEpochBump: boolean
-  /** Milliseconds since 1970. */
+  /** The time at which the entry was created, in milliseconds since 1970. */
   readonly createdMs: bigint
-  /** Requests that have asked, without those that were refused. */
+  /** The number of requests that have started this verification, minus those that were refused. */
   requestCount: number
-  /** The coordinator has agreed in this epoch: so the transaction before was complete by then. */
+  /**
+   * The producer epoch in which the coordinator has confirmed the transaction, if it has. The
+   * previous transaction was complete by then.
+   */
   confirmedEpoch: number | undefined
 }
 
 /**
- * Producers that a partition may see a first transactional batch of. It lives in memory only: a producer whose entry is
- * lost sends its batch again and is looked up again.
+ * The verifications in progress for one partition, by producer. They exist only in memory: a
+ * producer whose entry is lost sends its batch again, and is verified again.
  *
  * Kafka: storage/internals/log/VerificationStateEntry.java, ProducerStateManager.java
  */
@@ -78,14 +99,20 @@ export class Verifications {
     }
   }
 
-  /** The coordinator has agreed. From now on any marker ends the entry; in Kafka 4.1 one without a raised epoch does not. */
+  /**
+   * Records that the coordinator has confirmed the transaction. From then on any marker removes the
+   * entry, whereas in Kafka 4.1 a marker without a bumped epoch does not.
+   */
   confirm(producerId: bigint, producerEpoch: number, guard: VerificationGuard): void {
     const known = this.#entries.get(int64Key(producerId))
     if (known?.producerEpoch === producerEpoch && known === guard.entry)
       known.confirmedEpoch = producerEpoch
   }
 
-  /** The batch of one request will not come. The entry stays while another request relies on it. */
+  /**
+   * Records that the batch of one request will not be appended. The entry stays while another
+   * request relies on it.
+   */
   refuse(producerId: bigint, guard: VerificationGuard): void {
     const known = this.#entries.get(int64Key(producerId))
     if (known === undefined || known !== guard.entry) return
@@ -93,8 +120,10 @@ export class Verifications {
   }
 
   /**
-   * A transactional batch was accepted: its transaction is open, or over. A marker of the entry's own epoch ended the
-   * transaction before, if epochs differ from one to the next.
+   * Removes the producer's entry when a transactional batch is accepted, because the transaction is
+   * then open or has ended. The exception is a producer that bumps its epoch for each transaction:
+   * a marker with the entry's own, unconfirmed epoch belongs to the previous transaction, and
+   * leaves the entry.
    */
   accept(batch: Batch): void {
     const { producerId } = batch

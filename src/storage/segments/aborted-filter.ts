@@ -3,13 +3,16 @@ import { readControlRecordType } from '../../records/control-record.ts'
 import type { AbortedTransaction } from './fetch.ts'
 
 /**
- * Decides which batches belong to aborted transactions, as a consumer does: batches must be asked about in the order of
- * their offsets.
+ * Decides which batches belong to aborted transactions, as a `read_committed` consumer does.
+ * Batches must be given in the order of their offsets.
  *
  * Kafka: clients/consumer/internals/CompletedFetch.java
  */
 export class AbortedFilter {
-  /** Sorted by first offset, the next one last. */
+  /**
+   * The aborted transactions that have not been reached yet, by descending first offset, so that
+   * the next one is last.
+   */
   readonly #pending: AbortedTransaction[]
   readonly #aborted = new Set<bigint>()
 
@@ -18,7 +21,10 @@ export class AbortedFilter {
     this.#pending = [...aborted].sort((a, b) => (a.firstOffset < b.firstOffset ? 1 : -1))
   }
 
-  /** Whether the records of `batch`, given whole, were aborted. Control batches are never said to be. */
+  /**
+   * Whether the records of `batch`, which must have all its bytes, were aborted. It is always false
+   * for a control batch.
+   */
   isAborted(batch: Batch): boolean {
     if (!batch.hasProducerId) return false
     const { lastOffset, producerId } = batch
