@@ -12,6 +12,10 @@ import { commaList } from '../base/text/comma-list.ts'
 import { nameLike } from '../base/text/name-like.ts'
 import { MAX_NEW_PARTITIONS } from '../base/partition-limit.ts'
 
+/**
+ * One round of a rebalance, as `--json` prints it. `members` maps each member id to its partitions,
+ * by topic.
+ */
 interface StepResult {
   readonly change: string | null
   readonly round: number

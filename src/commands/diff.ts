@@ -123,7 +123,10 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
     return [...found.partitions, ...failed]
   }
 
-  /** `truncate` lacks the flags that some buckets need. */
+  /**
+   * Prints the `truncate --to-match` commands that would repair diverged replicas. They are left
+   * out if the source was opened with flags for a bucket, because `truncate` lacks those flags.
+   */
   #printMatchHint(source: Source, find: () => readonly DivergedPair[]): void {
     const pairs = this.jsonEnabled() || source.remoteFlags.length > 0 ? [] : find()
     if (pairs.length > 0)

@@ -103,7 +103,7 @@ decode other records as "kafkats read" does, and imply --print-data-log.`
     }
     const named = decodingOptionsOf(flags)
     const decoders = await loadDecoders(named, (text) => this.note(text))
-    // A decoder that is named asks for what it decodes, as it does in Kafka's tool.
+    // Naming a decoder implies --print-data-log, as it does in kafka-dump-log.sh.
     const printData =
       flags['print-data-log'] || decoders !== undefined || !['auto', 'none'].includes(flags.decoder)
     const deep = flags['deep-iteration'] || printData

@@ -106,7 +106,8 @@ erasure, so each replica needs the same command. A topic with tiered storage is 
     if (selection.filter?.options.conditions.some(hasEmptyPattern) === true)
       throw emptyError('a pattern of --where', 'pattern')
 
-    // Agreeing to an erasure is not agreeing to lose the valid records that follow damage.
+    // --yes agrees only to the erasure. It must not also accept that recovery removes the valid
+    // records that follow damage.
     const options = { ...this.optionsOf(flags), acceptsCut: false }
     const topics = flags.topic && (await TopicSelection.of(flags.topic))
     const source = this.sourceOf(
@@ -165,7 +166,7 @@ function hasEmptyPattern({ expression }: Condition): boolean {
   )
 }
 
-/** `17`, `40-45` or `40..45`. */
+/** Parses a value of `--offset`: `17`, `40-45` or `40..45`. Both ends are included. */
 function parseRange(text: string): OffsetRange {
   const [, first = text, last = first] = /^(.+?)(?:-|\.\.)(.+)$/.exec(text.trim()) ?? []
   const range = { firstOffset: parseOffset(first), lastOffset: parseOffset(last) }

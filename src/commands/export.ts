@@ -30,7 +30,10 @@ import { withSignal } from '../cli/signals.ts'
 import { replicaFlags, severalTopicFlags } from '../cli/flags/topic.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
-/** A file to write that was given as one to read. */
+/**
+ * Adds a hint about `--output` if the path that is not a partition has the extension of an export
+ * format. The user has then probably given the file to write as a positional argument.
+ */
 function withOutputHint(error: Error): Error {
   if (!(error instanceof NotAPartitionError)) return error
   const { file = '' } = error
@@ -151,7 +154,8 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
       decoders,
     )
     const isHidden = path === undefined && (process.stdout.isTTY || isStdoutPiped())
-    // The export itself does not see the pass that chooses the latest or the last records.
+    // These flags need a first pass that chooses the latest or the last records. The export's own
+    // progress line would not see that pass, so the reader's line is shown instead.
     const hasFirstPass = !resume && (flags['latest-per-key'] || flags.last !== undefined)
     const records = await this.openRecords(request, {
       decoders,
@@ -188,7 +192,8 @@ FILE.partial, and exits with 3. --skip-damaged continues after the damage.`
               onProgress,
               signal,
             })
-          // As with stdout, a signal ends the process at once, because no file is left half written.
+          // For a pipe or a device, as for stdout, a signal may end the process at once, because no
+          // file is left half written.
           return output.isDirect ? exporting() : withSignal(exporting)
         })
         if (result.interrupted === true) this.setExitStatus(EXIT.failed)

@@ -97,7 +97,8 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
       const reset = { ...made, notes: made.notes.map((text) => source.shown(text)) }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.tableWidth, color: this.color }))
-      // Groups that read the same partition get the same note about it.
+      // Groups that read the same partition get the same note about it, which `note` prints only
+      // once.
       for (const text of reset.notes) this.note(text)
       return reset
     }

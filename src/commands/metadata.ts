@@ -61,7 +61,8 @@ does not know are listed without their values. With --topic, only the ACLs that 
 
   override async run(): Promise<MetadataSummary<never> | MetadataSummary> {
     const { argv, flags } = await this.parse(Metadata)
-    // The topic does not choose among the segments of the metadata log.
+    // If the arguments are files of the metadata log, --topic filters only the result, and must not
+    // choose among those files.
     const areFiles = argv.map(String).every((path) => isFileOnDisk(path) && !isInStore(path))
     const source = await this.open(
       argv,

@@ -112,7 +112,8 @@ the mirror was last complete, and what it lacks.`
         : withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>
             mirror(target, args.dir, { ...options, signal, onProgress }),
           )
-    // A signal is the usual end of a mirror that keeps running. With --once it leaves the work unfinished.
+    // A signal is the normal end of a mirror that keeps running. With --once it leaves the work
+    // unfinished, so the command then ends with the signal's exit status.
     const result = await (flags.once ? run(this.interruption.hold()) : withSignal(run))
     this.interruption.signal.throwIfAborted()
     if (!flags.quiet) this.print(mirrorText(result, this.tableWidth))

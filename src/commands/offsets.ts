@@ -121,7 +121,11 @@ remote.`
   }
 }
 
-/** The first record of a time may have been in a gap right before the one that was found. */
+/**
+ * Chooses the ranges of missing offsets that affect the result: both ends of the log, the gaps that
+ * the inspection has seen, and the gap right before the record found by `--timestamp`, because the
+ * first record of that time may have been in it.
+ */
 function absencesFor(
   missing: MissingOffsets,
   { result: { found }, gaps = [], sound }: InspectedOffsets,

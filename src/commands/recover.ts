@@ -122,13 +122,14 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     const { argv, flags } = await this.parse(Recover)
 
     const { salvage: folder, from } = flags
-    // Without a copy, all that is at stake is what the command was run for, so --yes agrees to it.
+    // In a plain recovery, without --from or --only-voter, the only possible loss is the truncation
+    // that the command was run for, so --yes accepts it.
     const isPlain = from === undefined && !flags['only-voter']
     const options = {
       ...this.optionsOf(flags),
       acceptLoss: flags['accept-loss'] || (isPlain && flags.yes),
       acceptsCut: false,
-      // The result of a recovery names the losses itself.
+      // The result of a recovery lists the losses itself, so they are not noted too.
       onLoss: undefined,
       recoveryPoint: flags['recovery-point'],
     }
@@ -174,7 +175,10 @@ exits with 3 if it finds damage; routine cleanup that a broker does at every sta
     return result
   }
 
-  /** Of a log directory the damaged partitions are copied, of partition directories all. */
+  /**
+   * Runs `--salvage`, which copies the valid batches into `salvageDir`. Of a named log directory it
+   * copies only the damaged partitions, whereas a named partition directory is always copied.
+   */
   async #salvage(
     source: Source,
     folder: string,

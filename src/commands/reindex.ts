@@ -75,7 +75,8 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     const topicIds = { topicId: flags['topic-id'], topicIdOf: await topicIdSource(targets) }
     ensureTopicId(targets, topicIds)
     const ids = { nodeId: flags['node-id'], clusterId: flags['cluster-id'] }
-    // The identity is that of a log directory, so one partition stands for each.
+    // The identity (the ids in meta.properties) belongs to a log directory, so it is enough to
+    // check one partition of each.
     const onePerRoot = [...new Map(targets.map((each) => [dirname(each.dir), each])).values()]
     const identity = await identitySources(source, onePerRoot, ids)
     const isIdGiven = flags['node-id'] !== undefined || flags['cluster-id'] !== undefined
@@ -100,7 +101,10 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
     return errors.length === 0 ? results : [results, errors].flat()
   }
 
-  /** Of log directories on which a broker does not start after this either. */
+  /**
+   * Returns an error for each named log directory that still lacks a usable `meta.properties`, so
+   * that a broker would not start on it even after the repair.
+   */
   #rootErrors(paths: readonly string[], options: ReindexOptions): readonly PartitionError[] {
     return paths.flatMap((path) => {
       const error = withoutIdentity(options.fs, path, options)
@@ -109,14 +113,21 @@ exits with 3 if a file is missing or wrong; a valid index that would get other e
   }
 }
 
-/** The metadata log, which is loaded only if an id is needed. */
+/**
+ * Returns a lookup of topic ids in the metadata log, or undefined if no partition needs an id. The
+ * code that reads that log is loaded only when needed.
+ */
 async function topicIdSource(targets: readonly RepairTarget[]): Promise<TopicIdSource | undefined> {
   if (!targets.some((target) => needsTopicId(target))) return undefined
   const { topicIdsInLogs } = await import('../sources/start-checks/metadata-log.ts')
   return topicIdsInLogs(diskFileSystem)
 }
 
-/** The other log directories that were named, and the metadata log, which is loaded only if a `meta.properties` is to be written. */
+/**
+ * Gathers the places from which the ids of a lost `meta.properties` can be taken: the flags, the
+ * other named log directories, and the metadata log. The code that reads that log is loaded only if
+ * such a file is to be written.
+ */
 async function identitySources(
   { fs, paths, named }: Source,
   targets: readonly RepairTarget[],

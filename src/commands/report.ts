@@ -13,12 +13,12 @@ import { reportText } from '../render/report/text.ts'
 import { damageInResult } from '../sources/omission.ts'
 
 export interface ReportResult {
-  /** The page. */
+  /** The path of the HTML page. */
   readonly file: string
   readonly bytes: number
-  /** Nothing is damaged. */
+  /** Whether verification found nothing fatal and no error. */
   readonly ok: boolean
-  /** What verify found, by severity. */
+  /** The number of findings of the verification, by severity. */
   readonly found: {
     readonly fatal: number
     readonly error: number
@@ -108,7 +108,7 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
     const { counts, findings } = report.found
     const ok = counts.fatal + counts.error === 0
     if (!ok) {
-      // What cannot be read is not known to be damaged.
+      // A file that cannot be read is not known to be damaged, so it gives status 1 and not 3.
       const isDamaged = findings.some(
         ({ code, severity }) =>
           (severity === 'fatal' || severity === 'error') && code !== 'N5-unreadable',

@@ -102,6 +102,10 @@ log-start-offset-checkpoint.`
     })
   }
 
+  /**
+   * Prints the warnings about what the planned retention will remove, and the notes on disk space
+   * that it will not free.
+   */
   #noteOutlook(planned: readonly PlannedRetention[], { config }: RepairOptions): void {
     const outlook = retentionOutlook(planned, config)
     for (const text of retentionWarnings(outlook, repairCommand)) this.note(text)
@@ -109,6 +113,10 @@ log-start-offset-checkpoint.`
       for (const text of heldSpaceNotes(outlook, repairCommand)) this.note(text)
   }
 
+  /**
+   * Runs retention on a log directory or on several partitions. It plans all of them first, asks
+   * once, and then changes those that have something to remove.
+   */
   async #retainAll(
     source: Source,
     options: RepairOptions,
@@ -165,7 +173,11 @@ log-start-offset-checkpoint.`
     return [...results.values()]
   }
 
-  /** @returns the result of each partition, by its path */
+  /**
+   * Runs `work` on each partition, and adds the consequences for consumers to its result. A failing
+   * partition does not stop the others.
+   * @returns the result or the error of each partition, by its display path
+   */
   async #each(
     { paths }: Source,
     targets: readonly RetentionTarget[],

@@ -147,7 +147,9 @@ not start if it would ignore a config or an ACL that keeps clients out.`
     }
     for (const each of source?.chosenPaths ?? [dir, ...moreDirs])
       requireDataRoot(each, source?.fs ?? diskFileSystem)
-    // The files of an earlier run would announce this one. Those of a broker that runs stay.
+    // Remove the address files of an earlier run, which would make scripts believe that this broker
+    // is ready. They stay if another broker runs on the directory, since this start will then be
+    // refused.
     const isRefused = (): boolean => !flags['read-only'] && hasLiveWriter(diskFileSystem, dir, dir)
     const addressFiles = [readyFile, controlFile].flatMap((file) => file?.path ?? [])
     if (addressFiles.length > 0 && !isRefused()) removeAddressFiles(announcement)
@@ -169,7 +171,8 @@ not start if it would ignore a config or an ACL that keeps clients out.`
       source: served,
     })
     this.#hasStarted = true
-    // From here on, a read that fails is an error for the client that has asked for it.
+    // Once the broker runs, a failed read is an error for the client that asked for it, and does
+    // not affect our exit status.
     this.omissions.excuse('unreadable', 'damaged')
     if ([...paths.map(String), ...moreDirs, ...addressFiles].every((path) => isAbsolute(path)))
       process.on('worker', leaveRemovedFolder)
@@ -218,13 +221,17 @@ not start if it would ignore a config or an ACL that keeps clients out.`
       this.setExitStatus(first.status)
       throw first.error
     }
-    // The others are served, so that is no failure of this command.
+    // The other partitions are served, so a refused one is only a note and no failure of this
+    // command.
     for (const { error } of refused) this.reportError(error, EXIT.ok)
     printText('stderr', adoptionText(adoption, this.width))
   }
 }
 
-/** @param isRead the named directories are only read */
+/**
+ * Throws InvalidArgumentError for flags and directories that do not fit the way of serving.
+ * @param isRead whether the named directories are only read, as with `--read-only` or `--adopt`
+ */
 function refuseUnfit(
   dirs: readonly unknown[],
   flags: ServeFlags & Pick<SourceFlags, 'remote'>,
@@ -249,14 +256,21 @@ function refuseUnfit(
   )
 }
 
-/** One directory is served whatever it holds. Several must be those of one node. */
+/**
+ * Returns the directories that `--read-only` serves. A single directory is served whatever it
+ * holds, but several must be the log directories of one node.
+ */
 function servedOf(source: Source): ServedSource {
   const { fs, chosenPaths: paths } = source
   if (paths.length > 1) source.requireOneNode()
   return { fs, dirs: paths.length === 1 ? paths : source.node().roots.map(({ shown }) => shown) }
 }
 
-/** The broker names the logs with free names. It also serves a directory that holds nothing else, which is no valid source. */
+/**
+ * Notes the parts of a source that `--read-only` will not serve. Logs that are not named like
+ * partitions are left out, because the broker reports those itself. A directory that holds nothing
+ * else can be served but is no valid source, and gets no notes.
+ */
 function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
   if (ifIntact(() => source.named) === undefined) return
   const except = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
@@ -264,7 +278,10 @@ function noteReadOnly(source: Source, { fs, dirs }: ServedSource): void {
   survey(source, 'logs')
 }
 
-/** A broker of a cluster fetches from the leader what it has lost, so it needs no consent. */
+/**
+ * Logs the lost offsets and the entries that a broker of a cluster will not serve. Such a broker
+ * fetches lost records from the leader, so it starts without `--accept-loss`.
+ */
 function noteUnserved(dirs: readonly string[], lines: LogLines): void {
   for (const dir of dirs) {
     const { absences, notes } = findUnserved(dir)
@@ -272,7 +289,10 @@ function noteUnserved(dirs: readonly string[], lines: LogLines): void {
   }
 }
 
-/** Node cannot start a thread in a working directory that was removed. */
+/**
+ * Changes the working directory to `/` if it has been removed, because Node cannot start a thread
+ * in a removed directory.
+ */
 function leaveRemovedFolder(): void {
   try {
     realpathSync.native('.')
@@ -281,6 +301,7 @@ function leaveRemovedFolder(): void {
   }
 }
 
+/** Logs a warning for each file with secrets that other users of the machine can read. */
 function warnOfReaders(lines: LogLines, files: readonly (string | undefined)[]): void {
   if (!hasFileModes()) return
   for (const file of files) {

@@ -9,7 +9,10 @@ import { type TopicStats, topicStatsOf } from '../operations/summary/topic-stats
 import { statsText } from '../render/summary/stats.ts'
 import { setAsideNotes, topicStatsText } from '../render/summary/topic-stats.ts'
 
-/** The summaries of more partitions than this fill several screens. */
+/**
+ * With more partitions than this, the summaries fill several screens, so a note suggests `--by
+ * topic`.
+ */
 const FEW_PARTITIONS = 3
 
 export default class Stats extends SegmentsCommand<

@@ -111,7 +111,7 @@ An incomplete last batch counts as damage unless it is being written.`
       if (tail !== undefined) this.note(tail)
       return result
     } catch (error) {
-      // The reader of stdout has gone, as `head` does.
+      // It is no error if the reader of stdout has exited, as `head` does.
       if (to.kind !== 'stdout' || !(error instanceof ConnectionLostError)) throw error
       if (!isClosedPipe(error.cause)) throw error
       return undefined

@@ -30,14 +30,18 @@ import { escapeLine } from '../base/text/escape.ts'
 import type { RowError, RowName } from '../operations/summary/row-names.ts'
 import { repairCommand } from '../sources/hints.ts'
 
+/** The number of completed transactions that are listed for a partition without `--all`. */
 const SHOWN = 20
 
 interface Result {
   readonly lastStableOffset: bigint
   readonly open: readonly OpenTransaction[]
-  /** In the order of their ends. */
+  /** The completed transactions, in the order in which they ended. */
   readonly completed: readonly CompletedTransaction[]
-  /** In a partition of `__transaction_state`. */
+  /**
+   * The transactional ids and their states. It is present only for a partition of
+   * `__transaction_state`.
+   */
   readonly transactionalIds?: readonly TransactionalId[]
 }
 
@@ -185,7 +189,10 @@ hang. That hides their records from read_committed consumers, and cannot be undo
     return found
   }
 
-  /** Without a walk over the logs: completed transactions are not listed. */
+  /**
+   * Prints the overview for several partitions: those that an open transaction blocks, and the
+   * transactional ids. It does not scan whole logs, so it lists no completed transactions.
+   */
   async #overview(source: Source): Promise<[]> {
     const states: { partition: string; result: TransactionState }[] = []
     let ids: readonly TransactionalId[] = []

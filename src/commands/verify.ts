@@ -104,7 +104,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': least } = flags
     const readerGone = new AbortController()
     const takeFinding = (finding: Finding): Promise<void> | undefined => {
-      // What cannot be read is not known to be damaged.
+      // A file that cannot be read is not known to be damaged, so it gives status 1 and not 3.
       const status = finding.code === 'N5-unreadable' ? EXIT.failed : EXIT.corrupt
       if (isAtLeast(finding.severity, failOn)) this.setExitStatus(status)
       if (!lines) findings.push(finding)
@@ -160,7 +160,10 @@ matter, such as records that retention is about to delete. The exit status is 3 
   }
 }
 
-/** Stands for a result that nobody reads any more. */
+/**
+ * The placeholder result of a verification that was stopped because the reader of stdout has
+ * exited.
+ */
 const NOTHING: VerifyResult = {
   ok: false,
   partitions: 0,
