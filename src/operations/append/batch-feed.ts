@@ -1,3 +1,7 @@
+/**
+ * Implements `append --input batches`, whose input is already encoded record batches, as in a
+ * `.log` file.
+ */
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { HEADER_SIZE_UP_TO_MAGIC } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -10,22 +14,27 @@ import type { FolderFeed } from './folder.ts'
 import type { ThroughputLimit } from './throughput.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
-/** Appends the batches of files as they are, each as one append. */
+/**
+ * Returns a feed for `appendToPartitionDir` (operations/append/folder.ts) that appends the batches
+ * of the files without encoding them again. Each batch is one append to the log, which validates it
+ * as the role `options.as` would.
+ */
 export function batchFeed(
   files: InputFiles,
   options: {
     readonly as: 'leader' | 'coordinator' | 'follower'
     readonly allowLowerEpoch: boolean
     readonly signal?: AbortSignal | undefined
-    /** Holds each batch back until its first record is due. */
+    /** The rate limit of `--throughput`. Each batch waits until its first record is due. */
     readonly limit?: ThroughputLimit | undefined
-    /** Called with the bytes of input that were read so far. */
+    /** Is called with the number of input bytes that have been read so far. */
     readonly onProgress?: ((doneBytes: number) => void) | undefined
   },
 ): FolderFeed {
   const { as, allowLowerEpoch, limit, onProgress } = options
   let dueRecords = 0
-  // Only the log knows how many records a damaged, a repeated or a compressed legacy batch adds.
+  // The limit is charged by the appender's totals, and not by the batches' headers. Only the log
+  // knows how many records a damaged, a duplicate or a compressed legacy batch adds.
   const waitUntilDue = async (rate: ThroughputLimit, appender: BatchAppender): Promise<void> => {
     appender.appendReady()
     dueRecords += await rate.take(appender.totals.records + 1 - dueRecords)
@@ -64,7 +73,11 @@ export function batchFeed(
   }
 }
 
-/** A follower accepts every epoch; one below the latest would erase it from the history. */
+/**
+ * Throws InvalidArgumentError if the batch's leader epoch is below the latest of the log. A
+ * follower's append accepts every epoch, and a lower one would erase the later epochs from the
+ * log's history.
+ */
 function refuseLowerEpoch(log: Log, bytes: Buffer): void {
   if (bytes.length < HEADER_SIZE_UP_TO_MAGIC) return
   const batch = batchAt(bytes)

@@ -1,29 +1,48 @@
+/**
+ * Splits the byte stream of `append --input batches` into record batches, for
+ * operations/append/batch-feed.ts.
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { isSlower } from '../../formats/input/is-slower.ts'
 import { LOG_OVERHEAD_BYTES, MIN_SIZE_FIELD, SIZE_POSITION } from '../../records/layout.ts'
 
-/** How much input is gathered before its batches are used. */
+/**
+ * How much input {@link BatchSplitter.groups} gathers before it yields the batches as one group.
+ */
 export interface GroupSize {
   readonly bytes: number
-  /** The longest wait for them; undefined for a file, which waits for no writer. */
+  /**
+   * The longest time to wait for that many bytes. It is undefined for a file, whose bytes never
+   * wait for a writer.
+   */
   readonly waitMs?: number | undefined
 }
 
-/** Cuts a stream into batches by their size fields; it reads nothing else of them. */
+/**
+ * Splits a stream of chunks into record batches by their size fields. It reads and validates
+ * nothing else of a batch.
+ */
 export class BatchSplitter {
   readonly #name: string
   readonly #maxBytes: number
+  /**
+   * The beginning of a batch that the chunks so far have left incomplete. `#length` is its size in
+   * bytes.
+   */
   #parts: Buffer[] = []
   #length = 0
-  /** Bytes that the next batch needs, 12 while its size is not known. */
+  /**
+   * The full size of the incomplete batch, or the 12 bytes up to the end of its size field while
+   * its size is not known.
+   */
   #needed = LOG_OVERHEAD_BYTES
-  /** Byte position of the next batch in the input. */
+  /** The byte position of the next batch in the input. */
   #position = 0
 
   /**
-   * @param name of the input, for errors
-   * @param maxBytes a larger batch is refused before it is read
+   * @param name the name of the input, for errors
+   * @param maxBytes the largest batch to accept. A larger one is refused before it is read.
    */
   constructor(name: string, maxBytes: number) {
     this.#name = name
@@ -31,9 +50,10 @@ export class BatchSplitter {
   }
 
   /**
-   * The batches of a whole input, in groups of at least one chunk. A failure is thrown after the
-   * batches before it. The caller closes the input.
-   * @param sizeOfNext is asked when the group before has been used
+   * Yields all batches of an input, in groups that each cover at least one chunk. An error is
+   * thrown only after the batches before it have been yielded. The caller closes the input.
+   * @param sizeOfNext returns the wanted size of the next group. It is called when the caller has
+   * finished with the previous group.
    */
   async *groups(
     chunks: AsyncIterator<Buffer>,
@@ -47,7 +67,7 @@ export class BatchSplitter {
       let isAsked = false
       try {
         for (let chunk = await next; chunk.done !== true; chunk = await next) {
-          // The input uses the memory of a chunk again.
+          // Copy the chunk, because the input reuses its memory for the next one.
           for (const batch of this.push(Buffer.from(chunk.value))) group.push(batch)
           isAsked = this.#position < end
           if (!isAsked) break
@@ -65,11 +85,15 @@ export class BatchSplitter {
     this.end()
   }
 
-  /** The batches that are complete with this chunk: views of the chunk if they are whole in it. */
+  /**
+   * Takes the next chunk, and yields the batches that it completes. A batch that lies wholly within
+   * the chunk is a view of it, and not a copy.
+   */
   *push(chunk: Buffer): Generator<Buffer, void, void> {
     let rest = chunk
     while (this.#length > 0) {
-      // Only the batch that the last chunks began is joined, not all of this chunk.
+      // Copy only the bytes that complete the batch which earlier chunks began, and not the whole
+      // chunk.
       const missing = Math.max(0, this.#needed - this.#length)
       this.#parts.push(rest.subarray(0, missing))
       this.#length += Math.min(missing, rest.length)
@@ -97,14 +121,14 @@ export class BatchSplitter {
     if (at < rest.length) this.#take([rest.subarray(at)], rest.length - at)
   }
 
-  /** Keeps what the next chunk must complete. */
+  /** Sets the incomplete batch that the next chunk must continue. */
   #take(parts: Buffer[], length: number): void {
     this.#parts = parts
     this.#length = length
     if (length < LOG_OVERHEAD_BYTES) this.#needed = LOG_OVERHEAD_BYTES
   }
 
-  /** Throws CorruptBatchError if the input ends inside a batch. */
+  /** Marks the end of the input. Throws CorruptBatchError if the input ends inside a batch. */
   end(): void {
     if (this.#length === 0) return
     throw new CorruptBatchError(

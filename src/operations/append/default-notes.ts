@@ -1,6 +1,10 @@
 import { defaultText, type TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 
-/** Names a default of the broker or the cluster that replaces the records' timestamps. */
+/**
+ * Returns a note for an append to a directory if a default of the broker or the cluster sets
+ * `message.timestamp.type=LogAppendTime`. The log then replaces the timestamps of the records,
+ * although the topic's own configs do not show that.
+ */
 export function defaultNotes(configs: TopicConfigs): readonly string[] {
   return configs
     .from('broker', 'cluster')

@@ -1,3 +1,4 @@
+/** Supports the dry runs of appends, as in `import --dry-run` and `copy --dry-run`. */
 import type { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import {
   dryRunOf,
@@ -12,18 +13,20 @@ import {
 import { type RecordFeed, walkFeed } from './sink.ts'
 
 /**
- * The disk for an append that changes nothing. The append itself runs on it, so it refuses what the real one would. Changes stay
- * in memory, and of the batches only their size, because they can be many gigabytes.
+ * Returns the file system for a dry run of an append. The real append code runs on it, and so
+ * refuses whatever the real run would. All changes stay in memory. For `.log` files only the size
+ * is kept, because their batches can take many gigabytes.
  */
 export function withoutBatches(disk: DryRunDisk): FileSystem {
   return new WithoutBatches(new OverlayFileSystem(disk))
 }
 
+/** Returns whether an append with these options writes to the file system of a dry run. */
 export function isDryRun({ fs }: { readonly fs?: FileSystem | undefined }): boolean {
   return fs !== undefined && dryRunOf(fs) !== undefined
 }
 
-/** Reads all records of a feed and keeps none of them. */
+/** Reads all records of a feed without appending them, and returns their number. */
 export async function countRecords(feed: RecordFeed): Promise<number> {
   let count = 0
   await walkFeed(feed, ({ start, end }) => void (count += end - start))
@@ -43,7 +46,8 @@ class SizeOnlyFile extends ForwardingFile {
   }
 
   override writev(buffers: readonly Uint8Array[], position: number): void {
-    // A log reads the first batch of a segment again, for the time at which it rolls.
+    // Keep the first batch of a segment, because the log reads it again to decide when to roll by
+    // time.
     if (position === 0) this.file.writev(buffers.slice(0, 1), position)
     const end = buffers.reduce((sum, { length }) => sum + length, position)
     if (end > this.size()) this.truncate(end)

@@ -1,6 +1,8 @@
 /**
- * Writes `leader-epoch-checkpoint` once for many batches of a follower's append. The file gets
- * its epochs early and never late, because readers take an epoch that it lacks for damage.
+ * Speeds up `append --input batches --as follower` for batches with many leader epochs. The log
+ * would rewrite `leader-epoch-checkpoint` for each new epoch, so the epochs of a whole group of
+ * batches are written at once, before the batches. The file may get an epoch early but never late,
+ * because readers take an epoch that it lacks for damage.
  */
 import type { Input } from '../../formats/input/input.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -8,12 +10,18 @@ import { batchAt } from '../../records/batches.ts'
 import type { EpochEntry, Log } from '../../storage/index.ts'
 import type { GroupSize } from './batches.ts'
 
-/** Appending so many bytes takes about as long as writing one line of the file. */
+/** Appending this many bytes takes about as long as writing one entry of the checkpoint file. */
 const BYTES_PER_EPOCH = 256
-/** A pipe may pause for hours, so its batches wait only a few times as long as the file takes. */
+/**
+ * The time to wait for a group from a pipe, for each entry of the checkpoint file. A pipe may pause
+ * for hours, so its batches wait only a few times as long as writing the file takes.
+ */
 const WAIT_MS_PER_EPOCH = 0.002
 
-/** How much input to take at once, so that the writes of the file grow no faster than the input. */
+/**
+ * Returns how much input to gather for the next group. It grows with the checkpoint file, so that
+ * the total cost of rewriting the file grows no faster than the input.
+ */
 export function sizeAhead(log: Log, input: Input): GroupSize {
   const count = log.leaderEpochs.entries.length
   const isPipe = input.sizeInBytes === undefined
@@ -21,7 +29,8 @@ export function sizeAhead(log: Log, input: Input): GroupSize {
 }
 
 /**
- * Writes the epochs that the batches from `start` on begin, as far as epochs and offsets rise.
+ * Writes to the checkpoint file the new epochs of the batches from index `start` on. It stops at
+ * the first batch that is not in format 2, or whose epoch or offsets do not rise.
  * @returns the index of the first batch that is not covered
  */
 export function writeEpochsAhead(log: Log, batches: readonly Buffer[], start: number): number {
@@ -32,7 +41,8 @@ export function writeEpochsAhead(log: Log, batches: readonly Buffer[], start: nu
   for (let bytes = batches[index]; bytes !== undefined; bytes = batches[++index]) {
     if (bytes.length < RECORD_BATCH_OVERHEAD || bytes[MAGIC_POSITION] !== MAGIC_VALUE_V2) break
     const { partitionLeaderEpoch: epoch, baseOffset, lastOffset } = batchAt(bytes)
-    // The log refuses such offsets, and after a crash their epoch would claim other records.
+    // The log will refuse such offsets. If their epoch were written, it would claim other records
+    // after a crash.
     if (baseOffset < endOffset || lastOffset < baseOffset) break
     if (epoch !== latest.epoch) {
       if (epoch < latest.epoch || baseOffset <= latest.startOffset) break

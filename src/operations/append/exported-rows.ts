@@ -1,17 +1,32 @@
+/**
+ * Analyses input rows that name their origin, which is the partition that they were exported from.
+ * `PartitionChooser` (operations/append/partition-chooser.ts) uses the result to decide whether the
+ * rows can return to partitions with the same numbers, or must be placed by their keys.
+ */
 import { memoized } from '../../base/collections/memoized.ts'
 import type { InputPlace } from '../../records/input-place.ts'
 import { type InputRows, type InputTable, KEY } from '../../records/input-table.ts'
 import { parsePartitionFolder, type TopicPartition } from '../../storage/index.ts'
 import { HASH_NAMES, type HashName, KEY_HASHES } from './key-hashes.ts'
 
-/** A topic with more partitions is not recognized by its keys, which only costs its rows one more reading. */
+/**
+ * The largest number of partitions that is tested as an explanation of where the keys are. A topic
+ * with more is not recognized, which only costs one more reading of the input.
+ */
 const MAX_RECOGNIZED_PARTITIONS = 4096
-/** Keys prove a number of partitions if chance would put them there in one of 2^12 inputs at most. */
+/**
+ * The keys prove a number of partitions only if at most one in 2^12 random inputs would fit it by
+ * chance.
+ */
 const PROOF_BITS = 12
 
+/** Returns the partition that a row was exported from, or undefined if the row names none. */
 export type OriginOf = (table: InputTable, row: number) => TopicPartition | undefined
 
-/** Returns a function that tells from which partition a row comes. It gives the same object for the same partition. */
+/**
+ * Creates an {@link OriginOf}. It returns the same object for the same partition, so results can be
+ * compared by identity and used as keys of a map.
+ */
 export function originFinder(): OriginOf {
   const parse = memoized(parsePartitionFolder)
   let lastName: string | undefined
@@ -23,22 +38,34 @@ export function originFinder(): OriginOf {
   }
 }
 
+/** Returns the hash of a row's key. The row must have a key. */
 export function hashOfRow(name: HashName, table: InputTable, row: number): number {
   const start = table.startOf(row, KEY)
   return KEY_HASHES[name](table.sourceOf(row, KEY).bytes, start, start + table.lengthOf(row, KEY))
 }
 
-/** What one reading of an input shows about the partitions that its rows come from. It keeps only a few keys. */
+/**
+ * Collects, in one reading of an input, the partitions that its rows come from and the hashes that
+ * explain where their keys were. It stores the hashes of only a few keys, so its memory does not
+ * grow with the number of rows.
+ */
 export class ExportedRows {
-  /** The place of the first row of each partition. */
+  /** For each origin, the location of its first row in the input. */
   readonly firstRows = new Map<TopicPartition, InputPlace>()
-  /** The place of the first row that names no partition. */
+  /** The location of the first row that names no partition, or undefined if all rows name one. */
   firstWithoutOrigin: InputPlace | undefined
-  /** Whether one of the rows that name no partition has a key. */
+  /** Whether at least one of the rows that name no partition has a key. */
   hasKeyWithoutOrigin = false
   readonly #originOf = originFinder()
-  /** For each hash, the numbers of partitions with which it puts every key where its row comes from. */
+  /**
+   * For each hash, the partition counts with which it maps every key so far to the partition that
+   * its row comes from. It is undefined before the first key.
+   */
   #layouts: { readonly name: HashName; counts: readonly number[] }[] | undefined
+  /**
+   * The hashes of up to `PROOF_BITS` distinct keys, which is enough to tell whether the keys can
+   * prove anything.
+   */
   readonly #someKeys = new Set<number>()
 
   readonly add = ({ table, start, end }: InputRows): void => {
@@ -74,19 +101,28 @@ export class ExportedRows {
     return this.#someKeys.size > 0
   }
 
-  /** One above the highest partition of a topic among the rows. */
+  /**
+   * Returns the smallest number of partitions that a topic can have had, which is one more than its
+   * highest partition among the rows. It is 0 if no row comes from that topic.
+   */
   leastCountOf(topic: string): number {
     return this.firstRows
       .keys()
       .reduce((most, from) => (from.topic === topic ? Math.max(most, from.partition + 1) : most), 0)
   }
 
-  /** Whether one hash explains all rows, so that no key has rows in two partitions. */
+  /**
+   * Whether it is certain that no key has rows in two partitions, because there is only one origin
+   * or because one hash explains all rows.
+   */
   get hasOnePartitionPerKey(): boolean {
     return this.firstRows.size < 2 || (this.#layouts?.some((it) => it.counts.length > 0) ?? true)
   }
 
-  /** Whether the keys prove that the rows of a topic were hashed for fewer partitions. */
+  /**
+   * Returns whether the keys prove that the rows of a topic were hashed over fewer partitions than
+   * `partitions`.
+   */
   wereHashedForFewer(topic: string, partitions: number): boolean {
     const own = this.leastCountOf(topic)
     const fits = (count: number): boolean =>

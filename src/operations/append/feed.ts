@@ -1,3 +1,9 @@
+/**
+ * Turns the parsed input of `append` and `import` into a feed, which is a function that pushes
+ * records into a sink (operations/append/sink.ts). The input arrives in groups, each of which has
+ * the rows of one chunk that was read. The feed adds the default key, headers and timestamp to each
+ * row, encodes it by its schema, and decides when the sink appends its waiting batches.
+ */
 import { padded } from '../../base/bytes/copy-range.ts'
 import { type Headers, type InputRows, KEY, VALUE } from '../../records/input-table.ts'
 import type { EncodeRows, RecordEncoding } from '../../formats/encode/record-encoding.ts'
@@ -9,45 +15,61 @@ import { type ThroughputLimit, whenDue } from './throughput.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { untilAborted } from '../../base/concurrency/unless-aborted.ts'
 
-/** Without a time to linger, input that stays away this long counts as paused. */
+/** If `lingerMs` is 0, the input counts as paused when no group arrives for this long. */
 const PAUSE_MS = 5
-/** Under a limit on the throughput, records that are due wait no longer than this for others. */
+/**
+ * Under a throughput limit, a record that is due waits at most this long for others to share its
+ * batch.
+ */
 const DUE_LINGER_MS = 1
-/** Appending waits for the codec pool, whose threads are then idle. So while input keeps coming, so many groups share one append. */
+/**
+ * If the codec pool compresses the batches, this many groups share one append while input keeps
+ * coming. An append waits for the pool to finish, and its threads are idle until the next batches
+ * are ready.
+ */
 const POOLED_GROUPS = 16
-/** Only a timestamp below this can be one of seconds. */
+/** Only a timestamp below this value can be one that counts seconds instead of milliseconds. */
 const MAX_SECONDS = 10n ** 10n
 
 export interface FeedOptions {
-  /** The time of records that have none. */
+  /** Returns the timestamp for records that have none, in milliseconds since 1970. */
   readonly now: () => bigint
-  /** The records lose their own timestamps. */
+  /** Whether to drop the records' own timestamps, so that they get that of `now`. */
   readonly newTimestamps?: boolean | undefined
-  /** For every record, after its own. */
+  /** The headers to add to every record, after its own. */
   readonly headers?: Headers | undefined
-  /** The key of records that have none. */
+  /** The key for records that have none. */
   readonly key?: Uint8Array | undefined
-  /** Empty keys and values become null. */
+  /** Whether empty keys and values become null. */
   readonly emptyAsNull?: boolean | undefined
-  /** Encodes keys and values by their schemas, before a partitioner sees them. */
+  /** Encodes keys and values by their schemas. That happens before a partitioner sees them. */
   readonly encoding?: RecordEncoding | undefined
-  /** How long a record waits for its batch to become full. 0: until the input pauses. By default until the input ends. */
+  /**
+   * How long a record may wait for its batch to become full. With 0 it waits until the input
+   * pauses, and with undefined until the input ends.
+   */
   readonly lingerMs?: number | undefined
   /**
-   * Holds each record back until it is due. It then waits for its batch only if `lingerMs` is above
-   * 0.
+   * The rate limit of `--throughput`, which delays each record until it is due. The record then
+   * waits for its batch to fill only if `lingerMs` is above 0.
    */
   readonly limit?: ThroughputLimit | undefined
-  /** Ends the input, even while it waits. The records that were read are appended, and then the feed rejects with the reason. */
+  /**
+   * Ends the input, even while a read is waiting. The records that were already read are appended,
+   * and then the feed rejects with the signal's reason.
+   */
   readonly signal?: AbortSignal | undefined
-  /** Called after each group. */
+  /** Is called after each group of the input. */
   readonly onProgress: () => void
   readonly onNote: (text: string) => void
 }
 
 /**
- * Adds the records of an input as they arrive. The records before an invalid one are appended.
- * A new schema is registered once the first record complies with it, and before a log is opened.
+ * Returns a feed that adds the records of `input` to a sink as they arrive. If a record is invalid,
+ * the records before it are appended, and then the feed rejects.
+ *
+ * If a new schema is to be registered, that happens in this call: after the first record has been
+ * checked against it, and before any log is opened.
  */
 export async function recordFeed(input: RecordGroups, options: FeedOptions): Promise<RecordFeed> {
   const { encoding, signal } = options
@@ -61,7 +83,8 @@ export async function recordFeed(input: RecordGroups, options: FeedOptions): Pro
         encoding.check(first)
       }
     } catch (error) {
-      // The append reports this record like any later one.
+      // Return a feed that fails, so that the append reports an invalid first record like any later
+      // one.
       const failure = error as Error
       return () => Promise.reject(failure)
     }
@@ -95,7 +118,8 @@ function feedOf(
         : appending(whenDue(groups, limit), sink, Math.max(lingerMs ?? 0, DUE_LINGER_MS))
     try {
       for await (const group of arriving) {
-        // One time for a whole group: asking the clock for each line took longer than checking its batch.
+        // The whole group gets one timestamp, because reading the clock for each line took longer
+        // than validating its batch.
         const arrivedAt = options.now()
         for (const rows of group) {
           rows.table.defaultTimestamp = arrivedAt
@@ -113,7 +137,10 @@ function feedOf(
   }
 }
 
-/** The first timestamp that looks like seconds. A log refuses timestamps in larger units itself. */
+/**
+ * Returns the first row whose timestamp looks like seconds, so that the user can be warned.
+ * Timestamps in microseconds or nanoseconds need no warning, because the log refuses them itself.
+ */
 function findSeconds({
   table,
   start,
@@ -127,7 +154,10 @@ function findSeconds({
   return undefined
 }
 
-/** Returns the function that gives rows what the options add to each record. */
+/**
+ * Returns a function that applies the options to rows in place: it adds the headers and the default
+ * key, drops timestamps, and turns empty fields into null.
+ */
 function completing({
   headers = [],
   key,
@@ -148,7 +178,11 @@ function completing({
   }
 }
 
-/** The groups, and what to call after each, so that no record waits for input longer than it has to. */
+/**
+ * Decides when the sink appends, so that no record waits for more input longer than it has to.
+ * Returns the groups, wrapped so that a pause of the input triggers an append, and the function to
+ * call after each group.
+ */
 function appending(
   input: RecordGroups,
   sink: RecordSink,
@@ -166,7 +200,10 @@ function appending(
   }
 }
 
-/** The same groups. Waiting records are appended while the next group does not come. */
+/**
+ * Yields the same groups. If the sink has pending records and the next group does not arrive within
+ * the time that `lingerMs` allows, `append` is called meanwhile.
+ */
 async function* withPauses(
   groups: RecordGroups,
   lingerMs: number,
@@ -176,7 +213,7 @@ async function* withPauses(
   let waitingSince: number | undefined
   for (;;) {
     const next = groups.next()
-    // If an append below fails, nothing awaits it any more.
+    // If the append below throws, nothing awaits `next`, and its rejection would be unhandled.
     next.catch(() => undefined)
     if (sink.hasPending) {
       waitingSince ??= performance.now()

@@ -1,3 +1,10 @@
+/**
+ * Appends records to one partition directory, for `append`, `import` and `copy`.
+ * `appendToPartitionDir` opens the log as its leader would (operations/append/leader.ts), lets a
+ * feed add records to a `BatchAppender` (storage/writer/batch-appender.ts), which encodes and
+ * appends the batches, and closes the log. operations/append/root.ts uses one `PartitionAppender`
+ * for each partition of a log directory.
+ */
 import { basename, join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import { InvalidArgumentError, InvalidTxnStateError, KafkatsError } from '../../base/errors.ts'
@@ -30,61 +37,110 @@ import { takeBack } from './take-back.ts'
 import { unenforcedNotes } from './unenforced-configs.ts'
 import type { NodeLayout, NodeLookup } from '../../internal-topics/placement/node-layout.ts'
 
-/** What is left for the sync at the end, at most, if the disk keeps up. */
+/**
+ * With `--fsync end`, a background sync starts whenever this many bytes are unsynced. If the disk
+ * keeps up, no more than this is left for the final sync.
+ */
 const EARLY_SYNC_BYTES = 8 * 1024 * 1024
 
-/** A producer to write as. */
+/** The idempotent or transactional producer in whose name the records are written. */
 export interface AppendProducer {
   readonly id: bigint
   readonly epoch: number
-  /** Of the first record; the next one of the producer by default. */
+  /**
+   * The sequence number of the first record. The default follows the producer's last one in this
+   * log.
+   */
   readonly baseSequence?: number | undefined
   readonly isTransactional: boolean
-  /** How the transaction ends after the records; it stays open by default. */
+  /**
+   * The marker that ends the transaction after the records. By default the transaction stays open.
+   */
   readonly end?: 'COMMIT' | 'ABORT' | undefined
 }
 
 export interface FolderAppendOptions extends FolderGrowthOptions, StoredRetentionOptions {
-  /** Name of the command, which the backup of a damaged log records. */
+  /**
+   * The name of the command, which is recorded in the backup if opening a damaged log truncates it.
+   */
   readonly command: string
-  /** What to write with instead of the plain disk, as a dry run does. */
+  /** The file system to write with, such as that of a dry run. The default is the disk. */
   readonly fs?: FileSystem | undefined
-  /** Topic settings by Kafka's names; they go before those in the metadata log of the log directory. */
+  /**
+   * Topic configs by Kafka's names. They override those in the metadata log of the log directory.
+   */
   readonly config: Readonly<Record<string, string>>
   readonly now: () => bigint
   readonly topicId?: string | undefined
   readonly maxDecompressedBytes?: number | undefined
+  /**
+   * Whether the user has asserted that no broker runs on the log directory, although it was not
+   * shut down cleanly.
+   */
   readonly brokerIsStopped: boolean
-  /** Open the log even if that removes valid records or the proof of a loss, and write what retention would delete. */
+  /**
+   * Whether to open the log even if that removes valid records or the proof that offsets were lost,
+   * and to write records that retention would soon delete.
+   */
   readonly acceptLoss?: boolean | undefined
-  /** What an earlier look at the log has checked. */
+  /**
+   * Remembers the batches that an earlier check of the log has verified, so that opening does not
+   * verify them again.
+   */
   readonly verifiedLogs?: VerifiedLogs | undefined
+  /** The result of `ensureOpensAsLeader` for this partition, if it was checked beforehand. */
   readonly checked?: LeaderOptions['checked']
+  /**
+   * The leader epoch for the new batches. The default is the log's latest, and a lower one needs
+   * `allowLowerEpoch`.
+   */
   readonly leaderEpoch?: number | undefined
   readonly allowLowerEpoch?: boolean | undefined
-  /** The partitions of one command share it. */
+  /**
+   * Decides the sizes of the batches. All partitions of one command share it, and by default this
+   * partition gets its own.
+   */
   readonly growth?: FolderGrowth | undefined
   readonly compressionType: CompressionType
   readonly producer?: AppendProducer | undefined
   readonly fsync: 'never' | 'batch' | 'end'
-  /** The list of an append that is all or nothing, which is also its `fs`. Without it the records before a failure stay. */
+  /**
+   * The journal of an append that must leave all its records or none
+   * (storage/opening/unfinished.ts). It must also be passed as `fs`. Without a journal, the records
+   * before a failure stay in the log.
+   */
   readonly listed?: ListedAppend | undefined
-  /** The input can be given again, so a failed sync removes all its records, and not only those that were not synced. */
+  /**
+   * Whether the user can give the same input again. If so, a failed sync removes all records of
+   * this append, and not only those that were not synced yet.
+   */
   readonly isRepeatable?: boolean | undefined
-  /** Called with each partition directory that is created in a directory of partitions, before it gets a record. */
+  /**
+   * Is called when an append to several partitions creates a partition directory, before that gets
+   * a record.
+   */
   readonly onCreated?: ((dir: string) => void) | undefined
-  /** Called with what opening the log repaired, and the path that keeps the bytes that it cut. */
+  /**
+   * Receives the notes for the user, such as what opening the log has repaired and where the backup
+   * of truncated bytes is.
+   */
   readonly onNote: (text: string) => void
 }
 
-/** Fills the appender of an open log. */
+/**
+ * Adds all records or batches of an input to the appender of an open log. An error that it throws
+ * ends the append.
+ */
 export type FolderFeed = (appender: BatchAppender, log: Log) => Promise<void>
 
 /**
- * Appends to a partition directory as its leader. The directory is created, with parents, if it is missing. If nothing
- * is accepted, it is left as it was.
+ * Appends the records of `feed` to a partition directory, as its leader would. A missing directory
+ * is created, with its parents. If the append fails before any record is accepted, the directory is
+ * left as it was.
  *
- * Throws what opening the log throws, and InvalidArgumentError for an epoch below the latest.
+ * A failure after the log is open is not thrown, but returned in the outcome with the totals of the
+ * records that stay. This throws the errors of opening the log, and InvalidArgumentError for a
+ * leader epoch below the latest.
  */
 export async function appendToFolder(
   dir: string,
@@ -105,7 +161,11 @@ export async function appendToFolder(
     : outcome
 }
 
-/** Gives the partitions of one command a pool of descriptors, which lets the disk write while the command still encodes. */
+/**
+ * Returns the options with a file system that pools file descriptors among all partitions of one
+ * command. The pool also starts syncs in the background, so that the disk writes while the command
+ * still encodes. A dry run gets no pool.
+ */
 export function pooled(options: FolderAppendOptions): FolderAppendOptions {
   if (isDryRun(options)) return options
   const { fs = diskFileSystem, fsync } = options
@@ -113,14 +173,20 @@ export function pooled(options: FolderAppendOptions): FolderAppendOptions {
   return { ...options, fs: new DescriptorPool(fs, descriptorShares().logs, { earlySyncBytes }) }
 }
 
-/** A partition directory that is being appended to. End it when its log is no longer `syncing`. */
+/**
+ * A partition directory that is open for an append, with its log and the appender for its records.
+ * The caller must await `log.syncing`, and then call {@link end}.
+ */
 export class FolderAppender {
   readonly log: Log
   readonly appender: BatchAppender
   readonly #writer: PartitionWriter
   readonly #options: FolderAppendOptions
   readonly #isOnlyReplica: boolean
-  /** A failed sync removes the records from this offset on. */
+  /**
+   * If a sync fails, the records from this offset on are removed. It begins as the log end offset,
+   * and rises to the recovery point at the end unless the input is repeatable.
+   */
   #keptEnd: bigint
 
   private constructor(
@@ -144,9 +210,12 @@ export class FolderAppender {
   }
 
   /**
-   * @param rootSession of the log directory, if several of its partitions are written at once
-   * @param isFirst false if another partition has already noted the defaults of the topic
-   * @param nodes shared by the partitions, so that the metadata log is read once
+   * Opens or creates the partition directory, and notes what opening has found and repaired.
+   * @param logDirSession the shared lock on the log directory, if several of its partitions are
+   * written at once
+   * @param isFirst false if another partition has already printed the notes on the topic's configs
+   * @param nodes the cache of log directories that the partitions share, so that the metadata log
+   * is read only once
    */
   static open(
     dir: string,
@@ -185,7 +254,12 @@ export class FolderAppender {
     }
   }
 
-  /** Ends the transaction, if there is one to end, and closes the log. @param failure what ended the append early */
+  /**
+   * Writes the transaction marker, if one was requested and nothing has failed, and closes the log.
+   * After a failure, a journaled append removes its records first. Errors are returned in the
+   * outcome, and not thrown.
+   * @param failure the error that ended the append early, if any
+   */
   end(failure?: unknown): AppendOutcome<AppendTotals> {
     const { fsync } = this.#options
     const writer = this.#writer
@@ -210,9 +284,10 @@ export class FolderAppender {
   }
 
   /**
-   * Opens the log again after a failed sync, which may have come after it was closed, and removes the records that the
-   * user will send again. Call it when the command holds no lock.
-   * @returns the totals of what stays
+   * Removes the records that the user will send again after a failed sync. It opens the log anew,
+   * because the failure may have come after it was closed, so the command must hold no lock when it
+   * calls this. A journaled append is left to its journal.
+   * @returns the totals of the records that stay
    */
   cutUnacknowledged(totals: AppendTotals): AppendTotals {
     const options = { ...this.#options, acceptLoss: false, verifiedLogs: undefined, onNote() {} }
@@ -223,7 +298,8 @@ export class FolderAppender {
       const { writer } = openAsLeader(this.log.dir, leaderOptionsOf(options, undefined))
       const { log } = writer
       try {
-        // Another writer may have appended meanwhile.
+        // If another writer has appended meanwhile, the log is left alone, so that its records are
+        // not removed.
         if (log.logEndOffset <= totals.logEndOffset) {
           left = takeBack(log, totals, this.#keptEnd)
         }
@@ -231,7 +307,8 @@ export class FolderAppender {
         writer.close({ flush: true, isOnlyReplica: this.#isOnlyReplica })
       }
     } catch (error) {
-      // The command reports the first failure, and the records that a failing disk has kept.
+      // This second failure is dropped. The command reports the first one, with the totals of the
+      // records that the failing disk has kept.
       if (!(error instanceof KafkatsError)) throw error
     }
     return left
@@ -305,7 +382,11 @@ function endTransaction(appender: BatchAppender, log: Log, options: FolderAppend
   appender.endTransaction(producer.end, now())
 }
 
-/** A marker that ends nothing would only confuse: Kafka's coordinator writes one for an open transaction only. */
+/**
+ * Throws InvalidTxnStateError unless the producer has an open transaction in this log. Kafka's
+ * coordinator writes a marker only for an open transaction, and one that ends nothing would only
+ * confuse.
+ */
 function refuseWithoutTransaction(log: Log, { id, end }: AppendProducer): void {
   const open = [...log.producerState.producers()].filter(
     ({ currentTxnFirstOffset: offset }) => offset !== undefined,

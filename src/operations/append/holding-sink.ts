@@ -1,12 +1,20 @@
+/**
+ * A sink (operations/append/sink.ts) that buffers input rows while an asynchronous step must finish
+ * before they can be added. It serves the rate limit (operations/append/paced-feed.ts), and the
+ * partition chooser while that samples a topic's keys (operations/append/partition-chooser.ts).
+ */
 import { TableFiller } from '../../formats/input/table-filler.ts'
 import type { InputRecord, InputRows } from '../../records/input-table.ts'
 import type { RecordSink } from './sink.ts'
 
-/** Decides which rows have to wait, and for what. */
+/** Decides which rows must wait before they enter the sink, and for what. */
 export interface Hold {
-  /** The first of the rows that has to wait, or their end. The rows before it pass. */
+  /**
+   * Returns the index of the first row that must wait, or `rows.end` if none must. The rows before
+   * it are added to the sink.
+   */
   readonly firstWaiting: (rows: InputRows) => number
-  /** Resolves when it is worth asking {@link firstWaiting} about these rows again. */
+  /** Resolves when {@link firstWaiting} should be asked about these rows again. */
   readonly wait: (rows: InputRows) => Promise<void>
 }
 
@@ -16,8 +24,10 @@ interface HeldRows {
 }
 
 /**
- * Holds rows back until a promise resolves, because `add` cannot wait. The rows keep their order, and are dropped if
- * the promise rejects.
+ * Passes rows on to another sink as far as a {@link RowGate} allows. `add` is synchronous and
+ * cannot wait, so it buffers copies of the remaining rows, and `appendReady` or `flush` later
+ * awaits the gate. The rows keep their order. If the gate's `wait` rejects, the buffered rows are
+ * dropped.
  */
 export class HoldingSink implements RecordSink {
   readonly #sink: RecordSink
@@ -62,7 +72,10 @@ export class HoldingSink implements RecordSink {
     }
   }
 
-  /** Adds the rows that need not wait, and returns the first one that does. */
+  /**
+   * Adds the rows that need not wait to the inner sink, and returns the index of the first one that
+   * must.
+   */
   #pass(rows: InputRows): number {
     const end = this.#hold.firstWaiting(rows)
     if (end > rows.start) this.#sink.add({ ...rows, end })

@@ -7,14 +7,22 @@ import { partitionFolderName } from '../../storage/index.ts'
 import { hashOfRow, originFinder } from './exported-rows.ts'
 import { misplacedRecord } from './partitioner.ts'
 
-/** A slot has two hashes of a key, a number for its topic, its last partition, and its newest time in two words. */
+/**
+ * The number of 32-bit words in the hash table's slot for one key. Words 0 and 1 are two hashes of
+ * the key, the first of which is never 0, since that marks an empty slot. Word 2 numbers the topic,
+ * word 3 is the partition of the key's last row, and words 4 and 5 hold its newest timestamp as a
+ * float64.
+ */
 const SLOT_WORDS = 6
 const PARTITION = 3
 const TIME = 4
 
 /**
- * Finds a row that would hide a newer value of its key, once the keys of several partitions are brought together.
- * A key has rows in two partitions if its topic has grown. Each key takes about 32 bytes.
+ * Checks that exported rows can be placed by their keys without reordering the values of a key. A
+ * key has rows in two partitions if its topic has gained partitions. An export may then list the
+ * older row later, and once both rows go to one partition, the old value would hide the newer one.
+ * This class finds the first such row, for operations/append/partition-chooser.ts. It takes about
+ * 32 bytes for each key.
  */
 export class KeyOrder {
   readonly #originOf = originFinder()
@@ -23,9 +31,16 @@ export class KeyOrder {
   readonly #keys = new HashTable(SLOT_WORDS)
   readonly #slot = new Int32Array(SLOT_WORDS)
   readonly #slotTime = new Float64Array(this.#slot.buffer, TIME * Int32Array.BYTES_PER_ELEMENT, 1)
+  /**
+   * Makes the error for the first row that would hide a newer value. It is undefined while there is
+   * none.
+   */
   #conflict: ((hint: string) => InvalidInputError) | undefined
 
-  /** Throws InvalidInputError for the first such row. */
+  /**
+   * Throws InvalidInputError, with `hint`, if one of the added rows would hide a newer value of its
+   * key.
+   */
   ensureRising(hint: string): void {
     if (this.#conflict !== undefined) throw this.#conflict(hint)
   }

@@ -1,46 +1,69 @@
+/**
+ * Infers which hash a topic's producers use, from a sample of the keys that the topic already has,
+ * so that an append can put new keys where those producers would. A hash explains the sample if it
+ * maps the keys to the partitions that they are in. It is proven if there are enough keys to rule
+ * out chance. operations/append/partition-chooser.ts uses the result.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { HASH_NAMES, type HashName, partitionByHash } from './key-hashes.ts'
 
-/** The keys of so many partitions that have records are looked at. */
+/** The largest number of non-empty partitions that are sampled. */
 export const SAMPLED_PARTITIONS = 32
-/** The partitions share so many records. One busy key may have most of them. */
+/**
+ * The number of records to sample, divided among the partitions. It is large because one busy key
+ * may have most of them.
+ */
 const SAMPLED_RECORDS = 2048
-/** Keys prove a hash only if chance would fit them as well in one of 2^10 samples at most. */
+/** The keys prove a hash only if at most one in 2^10 random samples would fit it as well. */
 const PROOF_BITS = 10
-/** A few keys in the wrong partition do not disprove a hash. The growth of a topic moves at least half of them. */
+/**
+ * The share of the keys that a hash must place correctly to explain the sample. A few keys in the
+ * wrong partition do not disprove a hash, whereas adding partitions to a topic moves at least half
+ * of them.
+ */
 const MIN_EXPLAINED_SHARE = 0.75
 
 export interface SampledKey {
   readonly key: Uint8Array
   readonly partition: number
-  /** The time of the key's last record there. */
+  /** The timestamp of the key's last sampled record in that partition. */
   timestamp: bigint
 }
 
-/** What the keys of a topic say about its producers. */
+/** The conclusions from a sample of a topic's keys about the hash of its producers. */
 export interface KeyEvidence {
-  /** The hashes that put the keys where they are, in the order of preference. A small sample may fit several. */
+  /**
+   * The hashes that map the keys to the partitions that they are in, in the order of preference. A
+   * small sample may fit several.
+   */
   readonly explaining: readonly HashName[]
   /**
-   * The hash that enough keys show to be the producers'. If no hash explains the sample, the topic has probably grown, and its
-   * newest keys decide.
+   * The hash that enough keys show to be the producers', or undefined if there is none. If no hash
+   * explains the whole sample, the topic has probably gained partitions, and a hash that fits
+   * enough of the newest keys counts as proven.
    */
   readonly proven: HashName | undefined
 }
 
-/** Which records of a partition a batch is of. */
+/** The end of a partition from which a batch is sampled: its first records or its last ones. */
 export type LogEnd = 'first' | 'last'
 
 /**
- * The distinct keys of the last records of some partitions of a topic. A few busy keys may fit several hashes, or those records
- * may have no keys. The first records of the highest partition then decide, because they are from after the topic's last growth.
+ * Collects the distinct keys of the last records in some partitions of a topic. That may not be
+ * enough, because a few busy keys can fit several hashes, or those records may have no keys. The
+ * first records of the highest partition are then sampled too, because they were written after the
+ * topic last gained partitions.
  */
 export class KeySample {
-  /** How many of its records a partition contributes. */
+  /**
+   * The number of records to read from each partition, and the largest number of distinct keys to
+   * take from one end of it.
+   */
   readonly recordsPerPartition: number
   readonly #partitions: number
   readonly #keys = { first: new Map<string, SampledKey>(), last: new Map<string, SampledKey>() }
+  /** The number of keys that may still be taken, by partition and end. */
   readonly #counts = new Map<string, number>()
 
   constructor(partitions: number) {
@@ -52,25 +75,35 @@ export class KeySample {
     return this.#keys.first.size === 0 && this.#keys.last.size === 0
   }
 
-  /** All sampled keys, the newest first. A key occurs once for each partition and end that has it. */
+  /**
+   * All sampled keys, the newest first. A key occurs once for each partition and end in which it
+   * was found.
+   */
   get keys(): readonly SampledKey[] {
     return newestFirst([...this.#keys.last.values(), ...this.#keys.first.values()])
   }
 
-  /** Whether the last keys leave a choice among the hashes, or are too few to prove theirs. */
+  /**
+   * Whether the first records must be sampled too, because the last keys fit several hashes, or are
+   * too few to prove the one that they fit.
+   */
   get needsFirstKeys(): boolean {
     const { explaining, proven } = this.#evidenceOf('last', 'murmur2')
     return explaining.length > (proven === undefined ? 0 : 1)
   }
 
-  /** Takes the keys of a batch, and returns whether its partition should give more. A damaged batch shows nothing. */
+  /**
+   * Adds the keys of a batch, and returns whether more batches from this end of the partition are
+   * wanted. A damaged batch is ignored.
+   */
   add(partition: number, end: LogEnd, batch: Batch): boolean {
     const [keys, part] = [this.#keys[end], `${partition} ${end}`]
     let left = this.#counts.get(part) ?? this.recordsPerPartition
     ifIntact(() => {
       if (batch.isControl || !batch.isValid()) return
       for (const { key, timestamp } of batch.records()) {
-        // librdkafka spreads empty keys at random.
+        // An empty key says nothing about the hash, because librdkafka spreads such records at
+        // random.
         if (key === null || key.length === 0) continue
         const own = Buffer.from(key)
         const name = `${partition} ${own.toString('latin1')}`
@@ -83,7 +116,10 @@ export class KeySample {
     return left > 0
   }
 
-  /** @param preferred goes first among the hashes that explain the keys equally well */
+  /**
+   * Evaluates the keys of both ends together.
+   * @param preferred the hash that goes first among those that explain the keys equally well
+   */
   evidence(preferred: HashName): KeyEvidence {
     const first = this.#evidenceOf('first', preferred)
     if (this.#keys.last.size === 0) return first
@@ -94,12 +130,17 @@ export class KeySample {
     return { explaining, proven: this.#isProof(size) ? explaining[0] : undefined }
   }
 
-  /** Whether so many keys that all fit a hash prove it. One key fits a wrong hash as often as it hits any one partition. */
+  /**
+   * Returns whether `keyCount` keys that all fit a hash prove it. One key fits a wrong hash with a
+   * probability of one in the number of partitions.
+   */
   #isProof(keyCount: number): boolean {
     return keyCount * Math.log2(this.#partitions) >= PROOF_BITS
   }
 
-  /** Every hash explains an end without keys. */
+  /**
+   * Evaluates the keys of one end. If it has no keys, every hash explains it, and none is proven.
+   */
   #evidenceOf(end: LogEnd, preferred: HashName): KeyEvidence {
     const keys = newestFirst([...this.#keys[end].values()])
     const bitsPerKey = Math.log2(this.#partitions)
@@ -126,7 +167,10 @@ function newestFirst(keys: readonly SampledKey[]): SampledKey[] {
   return keys.toSorted((a, b) => Number(b.timestamp - a.timestamp))
 }
 
-/** The logarithm of the number of ways in which some of the keys can be the missed ones. */
+/**
+ * Returns log2 of the binomial coefficient, which is the number of ways to choose the `missed` keys
+ * among `count`. A hash that misses some keys loses that many bits of evidence.
+ */
 function bitsOfChoice(count: number, missed: number): number {
   let bits = 0
   for (let index = 0; index < missed; index++) bits += Math.log2((count - index) / (index + 1))

@@ -1,3 +1,9 @@
+/**
+ * Opens a partition directory for appending as its leader would, for the commands that append and
+ * for the library's `openLog`. It takes the topic's configs and id from the metadata log, finds the
+ * leader epoch, and refuses to lose data without consent. For that, the log is first opened in a
+ * trial, which keeps all changes in memory (storage/opening/trial.ts).
+ */
 import { basename, dirname, join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { type NodeLookup, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
@@ -27,42 +33,53 @@ import { type AppendLosses, appendLosses } from './losses.ts'
 import { refuseUnknownPartition } from './unknown-partitions.ts'
 
 export interface LeaderOptions extends PartitionWriterOptions, Pick<PartitionDir, 'isCleaned'> {
-  /** These go before the configs in the metadata log of the log directory. */
+  /** Topic configs that override those in the metadata log of the log directory. */
   readonly config: ConfigProperties
-  /** Takes the lost and the possibly lost offsets of a log that opens. */
+  /** Receives a note for each range of lost or possibly lost offsets, once the log has opened. */
   readonly onNote: (text: string) => void
   /**
-   * Who opens the log. A program's log is expected to have its own checkpoint, shares the lock of
-   * its log directory with the program's other logs, and opens after a lost earlier segment.
+   * Who opens the log: a program through `openLog`, or one of our commands. A program's log is
+   * expected to have its own checkpoint file, shares the lock of its log directory with the
+   * program's other logs, and opens even if an earlier segment is lost.
    */
   readonly writer: 'program' | 'command'
-  /** What {@link ensureOpensAsLeader} has returned for the same options. It saves a second trial. */
+  /** The result of {@link ensureOpensAsLeader} for the same options. It saves a second trial. */
   readonly checked?: CheckedLeader | undefined
 }
 
 type LeaderPlan = Pick<Leader, 'place' | 'settings'> & AppendLosses
 
-/** Returns the plan of a check, unless the directory has changed since. */
+/**
+ * Returns the plan that {@link ensureOpensAsLeader} has made, or undefined if the directory has
+ * changed since or had no log.
+ */
 export type CheckedLeader = () => LeaderPlan | undefined
 
-/** A partition directory that is open for appends. The caller closes its writer. */
+/** A partition directory that is open for appends. The caller must close its writer. */
 export interface Leader {
   readonly writer: PartitionWriter
   readonly place: PartitionDir
   readonly settings: TopicSettings
-  /** The leader epoch for new batches. */
+  /** The latest leader epoch of the log, or 0 if it has none. New batches get it by default. */
   readonly latestEpoch: number
-  /** No follower has to fetch the records before they are committed. */
+  /**
+   * Whether the metadata log lists exactly one replica, so that the records are committed without a
+   * fetch by a follower.
+   */
   readonly isOnlyReplica: boolean
+  /** Whether the stored log start offset is lost, so that deleted records may be visible again. */
   readonly hasLostStart: boolean
 }
 
 /**
- * Opens or creates a partition directory with the configs and the epoch that its leader would have.
+ * Opens or creates a partition directory with the configs and the leader epoch that its leader
+ * would have.
  *
- * Throws LossNotAcceptedError if valid records or the proof of a loss would go.
+ * Throws LossNotAcceptedError if opening would remove valid records or the proof that offsets were
+ * lost, unless `acceptLoss` is set.
  *
- * @param nodes shared by several partitions, so that the metadata log is read once
+ * @param nodes the cache of log directories that several partitions share, so that the metadata log
+ * is read only once
  */
 export function openAsLeader(
   dir: string,
@@ -71,7 +88,8 @@ export function openAsLeader(
 ): Leader {
   const { onNote, fs = diskFileSystem } = options
   const { place, settings, opening, notes } = options.checked?.() ?? planOf(dir, options, nodes)
-  // The epochs are read first, because opening drops one that has no records yet.
+  // Read the epochs before the log is opened, because opening drops an epoch that has no records
+  // yet.
   const epochs = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
   const lostStart = lostStartNote(place, options.writer === 'program')
   const writer = PartitionWriter.open(dir, opening)
@@ -95,7 +113,10 @@ export function openAsLeader(
   }
 }
 
-/** Throws what {@link openAsLeader} would refuse the directory with, and changes nothing. */
+/**
+ * Checks that {@link openAsLeader} would accept the directory, and throws its error if not. It
+ * changes nothing. Pass the result as `checked` to save that function the same work.
+ */
 export function ensureOpensAsLeader(
   dir: string,
   options: LeaderOptions,
@@ -112,7 +133,10 @@ export function ensureOpensAsLeader(
       : undefined
 }
 
-/** Changes when another writer takes the directory or appends to it. Undefined if it has no log. */
+/**
+ * Returns a fingerprint of the directory, which changes when another writer locks it or appends to
+ * it. Returns undefined if the directory has no segment.
+ */
 function stampOf(fs: FileSystem, dir: string): string | undefined {
   const names = ifIntact(() => (fs.exists(dir) ? fs.list(dir) : [])) ?? []
   const last = offsetsOfFiles(names, LOG_SUFFIX).at(-1)
@@ -138,7 +162,8 @@ function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderP
     notes,
     opening: {
       ...options,
-      // The log is opened in memory first, and its batches are to be checked only once.
+      // The trial and the real opening share this, so that the log's batches are verified only
+      // once.
       verifiedLogs: options.verifiedLogs ?? new VerifiedLogs(),
       topicId: options.topicId ?? topicIdOfNew(place),
       config: parseLogConfig(leaderConfigs(settings)),
@@ -152,19 +177,24 @@ function planOf(dir: string, options: LeaderOptions, nodes: NodeLookup): LeaderP
   }
 }
 
-/** The configs by which a leader refuses a batch, or recompresses it. */
+/** Matches the names of the configs by which a leader refuses a batch or recompresses it. */
 const OF_APPENDS =
   /^(cleanup\.policy|compression\.type|max\.message\.bytes|segment\.bytes|message\.timestamp\..*)$/
 
-/** An append removes nothing, so it also obeys those defaults of the broker and the cluster that a repair withholds. */
+/**
+ * Returns the configs with which the log is opened. A repair withholds the defaults of the broker
+ * and the cluster that could make it remove or refuse more. An append removes nothing, so it obeys
+ * those of them that validate batches.
+ */
 function leaderConfigs({ applied, withheld }: TopicSettings): ConfigProperties {
   const limits = withheld.filter(({ name }) => OF_APPENDS.test(name))
   return { ...applied, ...Object.fromEntries(limits.map(({ name, value }) => [name, value])) }
 }
 
 /**
- * A broker would rename a new directory without its topic's id as a stray partition. One that the metadata does not list gets no
- * id, so that a single node takes it in.
+ * Returns the topic id for a directory that is about to be created, or undefined if the directory
+ * exists. A broker would rename a new directory that lacks its topic's id as a stray. A partition
+ * that the metadata log does not list gets no id, so that a single kafkats node takes it in.
  */
 function topicIdOfNew({ fs, dir, node }: PartitionDir): string | undefined {
   const folder = fs.exists(dir) ? undefined : parsePartitionFolder(basename(dir))

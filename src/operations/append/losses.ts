@@ -1,4 +1,8 @@
-/** What a writer must settle before new records may follow those of a log. */
+/**
+ * Finds the offsets that a log has lost, before an append opens it (operations/append/leader.ts).
+ * Opening can remove the indexes and snapshots that prove such a loss, and new records could then
+ * reuse the lost offsets, so the user must accept it first.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { proofToKeep } from '../../sources/losses/kept-proof.ts'
@@ -13,15 +17,22 @@ import {
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 export interface AppendLosses {
-  /** With these options a writer refuses a loss that was not accepted. */
+  /**
+   * The options with which `PartitionWriter` refuses a loss that was not accepted, and gives up one
+   * that was.
+   */
   readonly opening: PartitionWriterOptions
-  /** The lost and the possibly lost offsets, for a log that has opened. */
+  /** The notes on the lost and the possibly lost offsets, to be printed once the log has opened. */
   readonly notes: readonly string[]
 }
 
 /**
- * @param options.keepsProof a log that has lost an earlier segment opens, and its reads keep failing.
- * That suits a program, which could otherwise not even delete the rest.
+ * Finds the losses of a partition. If its directory is missing, the log directory's checkpoints may
+ * still show that it had records.
+ *
+ * @param options.keepsProof whether a log that has lost an earlier segment opens without consent,
+ * and keeps the proof, so that reads of those offsets keep failing. That suits a program, which
+ * could otherwise not even delete the rest. A loss at the end of the log still needs consent.
  */
 export function appendLosses(
   place: PartitionDir,
@@ -39,7 +50,8 @@ export function appendLosses(
         giveUp: (disk) => losses.giveUp(disk, isAsked),
       },
       keptProof: keepsProof ? proofToKeep(place, losses.missing) : undefined,
-      // A batch of a newer Kafka only looks damaged, so no more than Kafka's recovery may cut it.
+      // A batch that a newer Kafka wrote may only look damaged. The end of such a log is therefore
+      // truncated no further than Kafka's own recovery would truncate it.
       ...(acceptLoss && isOfNewerKafka(place.node) && { endCheck: 'none', cleanShutdown: false }),
     },
   }

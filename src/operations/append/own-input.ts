@@ -10,18 +10,25 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 
+/** The destination of an append: one partition directory, or a topic in a log directory. */
 type Target =
   | { readonly dir: string }
   | { readonly root: string; readonly topic: string | undefined }
 
-/** Throws InvalidArgumentError if an append would write into what it reads, which could go on until the disk is full. */
+/**
+ * Throws InvalidArgumentError if an append would write to a log that it also reads, which could go
+ * on until the disk is full.
+ * @param inputs the paths that the command reads
+ * @param hint the advice for the error
+ */
 export function refuseOwnInput(target: Target, inputs: Inputs, hint: string): void {
   if ('root' in target && inputs.includes(target.root) && isLogFolder(fs, resolve(target.root)))
     throw inputError(target.root, 'name a directory outside that log')
   for (const dir of partitionsOf(target).filter((each) => isFolder(fs, each))) {
-    // An input may be another hard link of the active segment.
+    // The active segment is checked separately, because an input may be another hard link to it.
     const active = join(dir, logFileName(segmentBases(fs, dir).at(-1) ?? 0n))
-    // Of a cluster's directories, another one may hold the replica that is read.
+    // The log directory is checked too. If the inputs are the log directories of a cluster, the
+    // replica that is read may be in another one of them.
     const written = [dir, active, ...('root' in target ? [target.root] : [])]
     const read = written.find((path) => inputs.includes(path))
     if (read !== undefined) throw inputError(read, hint)

@@ -3,10 +3,12 @@ import type { RecordFeed, RecordSink } from './sink.ts'
 import type { ThroughputLimit } from './throughput.ts'
 
 /**
- * The same feed, whose records reach the sink when they are due. The limit stands behind the feed,
- * because an import or a merge may add many records at once. Those that wait at a signal are dropped.
+ * Applies the rate limit of `--throughput` to a feed (operations/append/sink.ts), for `import` and
+ * `copy`. The limit sits between the feed and its sink, because an import or a merge may add many
+ * records at once. Records that are still waiting when a signal arrives are dropped. Without a
+ * limit, the feed is returned unchanged.
  *
- * @param now the time of records that have none
+ * @param now returns the timestamp for records that have none
  */
 export function pacedFeed(
   feed: RecordFeed,
@@ -17,8 +19,10 @@ export function pacedFeed(
 }
 
 function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint): RecordSink {
+  // The number of records that the limit has released, and that have not passed yet.
   let dueCount = 0
-  // A record that is due does not wait for its batch to become full.
+  // Flush in place of every append, so that a record that is due does not wait for its batch to
+  // fill.
   const flush = (): void | Promise<void> => (sink.hasPending ? sink.flush() : undefined)
   const eager: RecordSink = {
     get hasPending() {

@@ -1,3 +1,8 @@
+/**
+ * The partitioners of appends: the built-in ones, which match those of common Kafka clients, and
+ * those that a user's module provides. operations/append/partition-chooser.ts decides which of them
+ * a command uses.
+ */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { memoized } from '../../base/collections/memoized.ts'
@@ -11,14 +16,14 @@ import { nameLike } from '../../base/text/name-like.ts'
 import { type HashName, isHashName, KEY_HASHES } from './key-hashes.ts'
 
 /**
- * Which partition a record goes to, as the producers of others decide.
+ * The names of the built-in partitioners.
  *
- *   murmur2         by key as Kafka's Java producer; without a key uniform-sticky
- *   uniform-sticky  whatever the key is: one partition until its batch is full, then another (KIP-794)
- *   round-robin     whatever the key is: one after the other
- *   crc32           by key as librdkafka; without a key, or with an empty one, uniform-sticky
- *   fnv1a           by key as sarama; without a key uniform-sticky
- *   exported        whatever the key is: the number of the partition that the record comes from
+ *    murmur2         by key, as Kafka's Java producer; uniform-sticky without a key
+ *    uniform-sticky  ignores keys: one partition until its batch is full, then another (KIP-794)
+ *    round-robin     ignores keys: each record to the next partition
+ *    crc32           by key, as librdkafka; uniform-sticky without a key, or with an empty one
+ *    fnv1a           by key, as sarama; uniform-sticky without a key
+ *    exported        ignores keys: the number of the partition that the record was exported from
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java; librdkafka: rdkafka_msg.c
  */
@@ -33,46 +38,55 @@ export const PARTITIONERS = [
 
 export type PartitionerName = (typeof PARTITIONERS)[number]
 
-/** What the function of a partitioner module gets. */
+/** The argument of the function that a user's partitioner module exports. */
 export interface RecordToPartition {
   readonly topic: string
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: Headers
-  /** How many partitions the topic has. */
+  /** The number of partitions that the topic has. */
   readonly partitions: number
 }
 
-/** Whether a record fits into an open batch of a partition. */
+/** Returns whether a row fits into the open batch of a partition. */
 export type HasRoom = (partition: number, row: number) => boolean
 
 export interface Partitioner {
-  /** The partition of the next record, from 0. */
+  /**
+   * Returns the partition number for a row. Call it once for each row, in order, because a
+   * partitioner may keep state.
+   */
   partitionFor(table: InputTable, row: number, hasRoom: HasRoom): number
 }
 
 export interface PartitionerOptions {
   readonly topic: string
   readonly partitions: number
-  /** One partition gets this much before another one does. */
+  /** The number of bytes that the sticky partitioner gives to one partition before it moves on. */
   readonly batchBytes: number
   readonly random?: (() => number) | undefined
 }
 
-/** Creates the partitioner of a topic. */
+/** Creates the partitioner for one topic. */
 export type PartitionerFactory = (options: PartitionerOptions) => Partitioner
 
-/** A partitioner that the user has named. */
+/** A partitioner that `--partitioner` or the client's properties file has named. */
 export interface NamedPartitioner {
   readonly name: string
   readonly create: PartitionerFactory
-  /** The hash by which it places keys, if it is one of ours. */
+  /** The hash with which it places keys, if it is a built-in partitioner that hashes. */
   readonly hash?: HashName | undefined
-  /** It hashes a null key like an empty one, so all records without a key share a partition. */
+  /**
+   * Whether it hashes a null key like an empty one, so that all records without a key share one
+   * partition.
+   */
   readonly hashesNull?: boolean
 }
 
-/** The names that librdkafka and Java's producer have for our partitioners. */
+/**
+ * Our partitioner for each setting with which a properties file of librdkafka or of Java's producer
+ * chooses one.
+ */
 const CONFIGURED = new Map<string, readonly [name: PartitionerName, hashesNull?: true]>([
   ['partitioner=random', ['uniform-sticky']],
   ['partitioner=consistent', ['crc32', true]],
@@ -90,14 +104,16 @@ const CONFIGURED = new Map<string, readonly [name: PartitionerName, hashesNull?:
   ['partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner', ['round-robin']],
 ])
 
-/** That of Kafka's own producer. */
+/** The default partitioner of Kafka's Java producer. */
 export const defaultPartitioner: PartitionerFactory = (options) => builtIn('murmur2', options)
 
 /**
- * The partitioner of a name, or of a module: a path with a slash or a dot, whose default export takes {@link RecordToPartition} and
- * returns a partition.
+ * Returns the partitioner for a value of `--partitioner`. That is a built-in name, or the path of a
+ * module if it has a slash or a dot. The module's default export takes a {@link RecordToPartition},
+ * and returns a partition number.
  *
- * Throws InvalidArgumentError for another name, and for a module that cannot be loaded or exports no function.
+ * Throws InvalidArgumentError for any other name, and for a module that cannot be loaded or exports
+ * no function.
  */
 export async function partitionerOf(name: string): Promise<NamedPartitioner> {
   const known = nameLike(name, PARTITIONERS)
@@ -124,7 +140,10 @@ export async function partitionerOf(name: string): Promise<NamedPartitioner> {
   return { name, create }
 }
 
-/** The partitioner that a client's file asks for. Throws InvalidConfigError if we lack it. */
+/**
+ * Returns the partitioner that a client's properties file asks for. Throws InvalidConfigError if
+ * kafkats has no equivalent.
+ */
 export function configuredPartitioner({ setting, file }: ConfiguredPartitioner): NamedPartitioner {
   const found = CONFIGURED.get(setting)
   if (found !== undefined) return namedBuiltIn(...found)
@@ -182,6 +201,7 @@ function hashing(name: HashName, options: PartitionerOptions, hashesNull: boolea
   if (partitions === 1) return { partitionFor: () => 0 }
   const hash = KEY_HASHES[name]
   const sticky = new StickyPartitioner(options)
+  // Shorter keys go to the sticky partitioner. A null key has the length -1.
   const leastKeyBytes = hashesNull ? -1 : name === 'crc32' ? 1 : 0
   return {
     partitionFor: (table, row, hasRoom) => {
@@ -205,7 +225,11 @@ function exportedPartitioner(options: PartitionerOptions): Partitioner {
   }
 }
 
-/** The refusal of a record that cannot return to its partition. @param from undefined if it names none */
+/**
+ * Returns the error for a record that the `exported` partitioner cannot place, because the
+ * destination lacks its partition.
+ * @param from the partition that the record was exported from, or undefined if it names none
+ */
 export function missingPartition(
   place: InputPlace,
   from: string | undefined,
@@ -224,10 +248,13 @@ export function misplacedRecord(place: InputPlace, fact: string, hint: string): 
   return new InvalidInputError(message, { file: place.file, hint })
 }
 
-/** Bytes of a record before its key, about. */
+/** The approximate size of an encoded record apart from its key, value and headers, in bytes. */
 const RECORD_OVERHEAD = 5
 
-/** Keeps one partition until it got a batch's worth of bytes and no open batch would be split, then draws another. */
+/**
+ * Stays with one partition until that has received `batchBytes` and its open batch is full, and
+ * then picks another at random. It moves on in any case after twice that many bytes.
+ */
 class StickyPartitioner implements Partitioner {
   readonly #options: PartitionerOptions
   #current: number

@@ -1,3 +1,9 @@
+/**
+ * Appends records to several partitions of a log directory, for `append --topic`, `import` and
+ * `copy --topic`. `appendToLogDir` creates the missing partitions, and passes the feed a sink
+ * (operations/append/sink.ts) that routes each row to the `PartitionAppender` of its partition
+ * (operations/append/folder.ts).
+ */
 import { dirname, join, resolve } from 'node:path'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { InvalidArgumentError, KafkatsError, LossNotAcceptedError } from '../../base/errors.ts'
@@ -40,21 +46,30 @@ import { NodeLayout, nodeLookup } from '../../internal-topics/placement/node-lay
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 export interface PartitionCount {
-  /** How many the topic has; those that are missing are created. By default those that are there. */
+  /**
+   * The number of partitions that the topic shall have, of which the missing ones are created. The
+   * default is the number that it has.
+   */
   readonly partitions?: number | undefined
-  /** Is asked for a topic that has no partition yet, which otherwise gets one. */
+  /**
+   * Returns the number of partitions for a topic that has none yet, if `partitions` is not given.
+   * Without it, such a topic gets one.
+   */
   readonly defaultPartitions?: (() => number | Promise<number>) | undefined
 }
 
-/** Where the records of an append to a log directory go. */
+/** The way in which an append to a log directory routes its records. */
 export type RootDestination =
-  /** To the partitions of a topic, as the chooser decides. */
+  /** The records go to the partitions of one topic, as the chooser decides. */
   | (PartitionCount & { readonly topic: string; readonly chooser: PartitionChooser })
-  /** Each to the partition that it was exported from. */
+  /** Each record goes to the partition that it was exported from. */
   | 'as-exported'
 
 export interface RootAppendOptions extends FolderAppendOptions {
-  /** Set if the input can be read twice. All its partitions are then checked before the first one changes. */
+  /**
+   * The input, if it is a file that can be read twice. For `as-exported`, all partitions that it
+   * names are then checked before the first one is changed.
+   */
   readonly file?: InputFile | undefined
 }
 
@@ -63,11 +78,14 @@ interface InputFile {
   readonly sizeInBytes: number
 }
 
-/** Checking a partition takes about as long as reading so much input. */
+/** Checking that one partition opens takes about as long as reading this much input. */
 const BYTES_PER_CHECK = 256 * 1024
 
 /**
- * Appends to several partitions of a log directory, or of any directory, as their leader. A partition is opened for its first record.
+ * Appends the records of `feed` to several partitions of a log directory, or of any directory of
+ * partition directories, as their leader would. An existing partition is opened when it gets its
+ * first record. A failure during the append is returned in the outcome, with the totals of the
+ * records that stay.
  *
  * Throws InvalidArgumentError for a number of partitions that the topic cannot have.
  */
@@ -111,14 +129,21 @@ export async function appendToRoot(
     : outcome
 }
 
-/** The directory of a record, undefined for one that is left out. */
+/**
+ * Returns the name of the partition directory for a row, or undefined if the row is left out.
+ * @param opened the partitions that are open so far, by name
+ */
 type FolderOf = (
   table: InputTable,
   row: number,
   opened: ReadonlyMap<string, FolderAppender>,
 ) => string | undefined
 
-/** The log of a cluster is nothing without its elections and snapshots, and would keep brokers from the directory. */
+/**
+ * Returns the router for `as-exported`. It leaves out the records of the metadata log, because that
+ * log is useless without its cluster's elections and snapshots, and would keep brokers from
+ * starting on the directory.
+ */
 function exportedName(root: string, onNote: (text: string) => void): FolderOf {
   let isNoted = false
   let checked: string | undefined
@@ -139,7 +164,10 @@ function exportedName(root: string, onNote: (text: string) => void): FolderOf {
   }
 }
 
-/** The error for records that do not tell where they go. A directory without partitions is probably a partition's, misspelt. */
+/**
+ * Returns the error for records that name no partition. If the directory has no partitions, the
+ * user has probably meant a partition directory and misspelt its name.
+ */
 function unnamedPartition(root: string): InvalidArgumentError {
   const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
   if (isDataRoot(diskFileSystem, root) || names.some(isLivePartitionFolder)) {
@@ -154,6 +182,7 @@ function unnamedPartition(root: string): InvalidArgumentError {
   )
 }
 
+/** Returns the router for the partitions of one topic, which asks a partitioner. */
 function chosenName(
   topic: string,
   partitions: number,
@@ -174,7 +203,7 @@ function chosenName(
     )
 }
 
-/** The numbers of the partitions of a topic that a directory has. */
+/** Returns the numbers of the partitions of a topic that the directory holds. */
 function storedPartitions(root: string, topic: string): number[] {
   const names = diskFileSystem.exists(root) ? partitionFoldersIn(diskFileSystem, root) : []
   return names
@@ -183,17 +212,22 @@ function storedPartitions(root: string, topic: string): number[] {
     .map((folder) => folder?.partition ?? 0)
 }
 
-/** The number of partitions that the user or the directory gives a topic, and 0 if neither does. */
+/**
+ * Returns the number of partitions of a topic: the one that the user has given, or else the one
+ * that the directory shows, or 0 for a new topic.
+ * @param numbers the numbers of the topic's partitions in this directory
+ */
 function partitionCount(
   root: string,
   { topic, partitions }: Exclude<RootDestination, 'as-exported'>,
   numbers: readonly number[],
 ): number {
   if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
-  // Keys go to other partitions if those on other disks and brokers are not counted.
+  // The metadata log also counts the partitions on other disks and brokers. Without those, keys
+  // would hash to the wrong partitions.
   const known = new NodeLayout([root], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
   const count = Math.max(known - 1, ...numbers) + 1
-  // A directory such as log-20260104 looks like the last of millions of partitions.
+  // A directory name such as log-20260104 looks like the last of millions of partitions.
   if (count - Math.max(known, numbers.length) > MAX_NEW_PARTITIONS) {
     const last = partitionFolderName(topic, count - 1)
     throw new InvalidArgumentError(
@@ -207,6 +241,10 @@ function partitionCount(
   })
 }
 
+/**
+ * Routes each row to the appender of its partition, which it opens on first use. The caller must
+ * call `end`, which closes all of them.
+ */
 class RootSink implements RecordSink {
   readonly #root: string
   readonly #folderOf: FolderOf
@@ -233,13 +271,15 @@ class RootSink implements RecordSink {
   }
 
   /**
-   * Creates the partitions of a topic that are missing: their number decides where keys go. Any
-   * partition may get a record, so one that would be refused is found before the first write.
+   * Creates the missing partitions of a topic, because their number decides where keys go. Any
+   * partition may get a record, so all are checked first, and one that would be refused is found
+   * before the first write.
    */
   create(topic: string, partitions: number): void {
     const names = Array.from({ length: partitions }, (_, n) => partitionFolderName(topic, n))
     if (partitions === 1) this.#writable(partitionFolderName(topic, 0))
-    // A loss is accepted for the whole topic, whichever partitions get the records.
+    // An accepted loss applies to the whole topic, so the partitions that have one are opened here,
+    // whether or not they get records.
     const losing = new Set(names.filter((name) => partitions > 1 && this.#check(name) === 'loses'))
     const missing = names.filter((name) => !diskFileSystem.exists(join(this.#root, name)))
     if (missing.length > 1 && this.#options.listed !== undefined) {
@@ -252,8 +292,9 @@ class RootSink implements RecordSink {
   }
 
   /**
-   * Throws what a partition that the rows name would be refused with. If no partition of the directory is refused, the
-   * names do not matter, so the cheaper of the two looks comes first.
+   * Throws the error with which one of the partitions that the rows name would be refused. If
+   * checking all partitions of the directory is cheaper than reading the input, that is tried
+   * first, since the names do not matter if all of them open.
    */
   async check({ preview, sizeInBytes }: InputFile): Promise<void> {
     const [fs, root] = [diskFileSystem, this.#root]
@@ -275,7 +316,8 @@ class RootSink implements RecordSink {
         for (let row = start; row < end; row++) named.add(table.partitionOf(row))
       })
     } catch (error) {
-      // The append reports that row itself.
+      // An invalid row only ends this reading. The append reaches the same row later, and reports
+      // it.
       if (!(error instanceof KafkatsError)) throw error
     }
     for (const name of named)
@@ -283,13 +325,17 @@ class RootSink implements RecordSink {
         this.#check(name)
   }
 
-  /** Throws what opening a partition would be refused with, and changes nothing. */
+  /**
+   * Throws the error with which opening a partition would be refused, and changes nothing. Returns
+   * `loses` if it opens only because the user has accepted a loss.
+   */
   #check(name: string): 'opens' | 'loses' {
     const dir = this.#writable(name)
     const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
     try {
       const checked = ensureOpensAsLeader(dir, opening, this.#nodes)
-      // With consent, a log is opened in another way than it was checked.
+      // With `acceptLoss` the log is opened with other options than it was checked with, so the
+      // check cannot be reused.
       if (this.#options.acceptLoss !== true) this.#checked.set(name, checked)
       return 'opens'
     } catch (error) {
@@ -345,7 +391,10 @@ class RootSink implements RecordSink {
     return undefined
   }
 
-  /** Closes all partitions, whatever happens to one of them, and ends the session. */
+  /**
+   * Closes all partitions, even if some of them fail, and releases the log directory. Returns the
+   * totals of each partition that has kept records, and the first failure.
+   */
   async end(failure?: unknown): Promise<AppendOutcome<readonly PartitionTotals[]>> {
     for (const { log } of this.#folders.values()) await log.syncing
     let problem = failure
@@ -353,7 +402,8 @@ class RootSink implements RecordSink {
     const opened = [...this.#folders]
     const sorted = opened.toSorted(([a], [b]) => byPartition(a, b))
     const close = (): void => {
-      // After a failure, the partition that was opened first removes the directories that it has created above all of them.
+      // After a failure, close in the reverse order of opening. The partition that was opened first
+      // may have created the parent directories of all of them, and must come last to remove those.
       for (const [partition, folder] of failure === undefined ? sorted : opened.toReversed()) {
         const outcome = folder.end(failure)
         problem ??= outcome.failure
@@ -380,7 +430,10 @@ class RootSink implements RecordSink {
   }
 }
 
-/** A run that has failed may have left a partition without its first segment, or without having closed it. */
+/**
+ * Returns whether a failed run may have left the partition unfinished: still locked, or without its
+ * first segment.
+ */
 function isHalfMade(dir: string): boolean {
   const fs = diskFileSystem
   return fs.exists(join(dir, PARTITION_LOCK_NAME)) || !holdsSegments(fs, dir)

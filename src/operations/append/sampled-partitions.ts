@@ -4,11 +4,15 @@ import { type HashName, KEY_HASHES, partitionByHash } from './key-hashes.ts'
 import type { SampledKey } from './key-sample.ts'
 
 /**
- * The partitions in which a topic's sampled keys are. A new record of such a key goes to the same partition whatever the hash
- * says, because only there does a tombstone or a newer value replace the key's old records.
+ * Maps the keys in a sample of a topic (operations/append/key-sample.ts) to the partitions that
+ * they were found in. An append sends a new record with such a key to the same partition, whatever
+ * the hash says, because only there does a tombstone or a newer value replace the key's old
+ * records.
  */
 export class SampledPartitions {
-  /** The keys by their hashes, so that a lookup makes no string of a row's key. */
+  /**
+   * The sampled keys by their murmur2 hash, so that a lookup need not make a string of a row's key.
+   */
   readonly #byHash: ReadonlyMap<number, readonly SampledKey[]>
 
   private constructor(keys: readonly SampledKey[]) {
@@ -16,8 +20,10 @@ export class SampledPartitions {
   }
 
   /**
-   * Returns undefined if the hash puts every key where it is, so that rows need no lookup.
-   * @param keys the newest first. Of the partitions of one key, that of a proven hash counts, and otherwise the newest.
+   * Builds the map, or returns undefined if `rule.hash` already puts every key where it is, so that
+   * rows need no lookup.
+   * @param keys the sampled keys, the newest first. If a key is in several partitions, the one that
+   * a proven hash chooses counts, and otherwise the newest.
    */
   static of(
     keys: readonly SampledKey[],

@@ -1,3 +1,7 @@
+/**
+ * Samples the keys of a topic in a log directory, so that an append can put new keys where the
+ * topic has them (operations/append/partition-chooser.ts).
+ */
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -7,15 +11,19 @@ import { type LogEnd, SAMPLED_PARTITIONS } from './key-sample.ts'
 import type { KeySearch, KeySearchEnd } from './partition-chooser.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 
-/** No more of a partition is read for its keys. */
+/** The largest number of bytes that are read from one end of a partition. */
 const MAX_READ_BYTES = 8 * 1024 * 1024
 
-/** Samples the partitions of a topic that are in a directory. It locks nothing, and passes over damage. */
+/**
+ * Adds the last batches of the topic's partitions to `search.sample`, and if necessary the first
+ * batches of its highest partition. It takes no lock, and skips damaged batches.
+ * @returns `read`, or the error of a partition whose data could not be read
+ */
 export function sampleStoredKeys(root: string, search: KeySearch): KeySearchEnd {
   const { topic, partitions, sample, appended } = search
   let usedCount = 0
   let outcome: KeySearchEnd = 'read'
-  /** Returns whether the partition has records. */
+  /** Samples one end of a partition, and returns whether the partition has records. */
   const look = (partition: number, end: LogEnd): boolean => {
     const dir = join(root, partitionFolderName(topic, partition))
     if (!diskFileSystem.exists(dir) || !holdsSegments(diskFileSystem, dir)) return false
@@ -37,7 +45,10 @@ export function sampleStoredKeys(root: string, search: KeySearch): KeySearchEnd 
   return outcome
 }
 
-/** Returns whether the log has records. */
+/**
+ * Passes the selected batches of a log to `add`, until that returns false. Returns whether the log
+ * has records.
+ */
 function sampleLog(
   dir: string,
   selection: { readonly last?: number },

@@ -1,4 +1,8 @@
-/** Applies the rule of `retention-limits.ts` to the topics of a log directory, as far as its metadata log has their limits. */
+/**
+ * Keeps an append to a log directory from writing records that the topic's retention would soon
+ * delete. It applies the rule of operations/append/retention-limits.ts with the limits that the
+ * directory's metadata log has.
+ */
 import { basename, join } from 'node:path'
 import { POLICY } from '../../internal-topics/placement/destination-configs.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
@@ -27,11 +31,17 @@ import {
 } from './retention-limits.ts'
 
 export interface StoredRetentionOptions {
-  /** The configs of `--config`. They hold for the append, but the broker never learns them. */
+  /**
+   * The configs of `--config`. They apply to this append, but are not stored, so the broker never
+   * learns them.
+   */
   readonly config: ConfigProperties
   readonly compressionType: string
   readonly acceptLoss?: boolean | undefined
-  /** The input has an end, and a refusal leaves none of its records, so its size is judged too. */
+  /**
+   * Whether to check `retention.bytes` too. The caller sets it if the input is finite, and a
+   * refusal leaves none of its records.
+   */
   readonly judgesSize?: boolean | undefined
   readonly sourceRetention?: SourceRetention | undefined
   readonly now: () => bigint
@@ -39,7 +49,10 @@ export interface StoredRetentionOptions {
 
 type AppenderOptions = ConstructorParameters<typeof BatchAppender>[1]
 
-/** The configs that a broker would apply to a topic, without those of its `server.properties`, which no log directory has. */
+/**
+ * Returns the configs that a broker would apply to a topic. Those of its `server.properties` are
+ * missing, because no log directory has them.
+ */
 function storedConfigs(node: NodeLayout | undefined, topic: string): ConfigProperties {
   const known = node?.effectiveConfigsOf(topic).from('topic', 'broker', 'cluster') ?? []
   const configs = Object.fromEntries(known.map(({ name, value }) => [name, value]))
@@ -51,7 +64,10 @@ function hasLimit(configs: ConfigProperties): boolean {
   return Object.values(retentionIn(configs)).some((limit) => Number(limit) >= 0)
 }
 
-/** Whether the metadata log has a limit by which a broker deletes the records of a partition or a topic. */
+/**
+ * Returns whether the metadata log has a retention limit for the topic of a partition directory, or
+ * for a topic of a log directory.
+ */
 export function hasStoredLimit(
   place: { readonly dir: string } | { readonly root: string; readonly topic: string | undefined },
 ): boolean {
@@ -61,13 +77,20 @@ export function hasStoredLimit(
   return topic !== undefined && hasLimit(storedConfigs(nodeAround(diskFileSystem, dir), topic))
 }
 
-/** The retention of the stored topic that a copy reads. A backup keeps its expired records, so their deletion would be a loss. */
+/**
+ * Returns the retention of the topic that a copy reads from files. Those may be a backup, which
+ * keeps its expired records, so the deletion of such records in the destination counts as a loss.
+ */
 export function storedRetentionOf(sources: readonly RecordSource[], now: bigint): SourceRetention {
   const configs = storedConfigs(sources[0]?.folder?.node, sources[0]?.topic ?? '')
   return { configs, expiresFrom: now - BigInt(configs['retention.ms'] ?? 0) }
 }
 
-/** The appender of a log. It throws {@link RetentionError} for records that the broker's next retention check could delete. */
+/**
+ * Creates the appender for a log. If the topic has a retention limit and the user has not accepted
+ * a loss, the appender throws {@link RetentionError} for records that the broker's next retention
+ * check could delete.
+ */
 export function appenderOf(
   log: Log,
   node: NodeLayout | undefined,
@@ -118,7 +141,10 @@ class CheckingAppender extends BatchAppender {
     super.add(rows)
   }
 
-  /** A follower gets what its leader has, and both delete it at the same age. */
+  /**
+   * Checks an encoded batch by its largest timestamp. A follower's batches are not checked, because
+   * its leader has the same ones, and both delete them at the same age.
+   */
   override appendBatch(...[bytes, as, explain]: Parameters<BatchAppender['appendBatch']>): void {
     const time = as === 'follower' ? undefined : batchAt(bytes).maxTimestamp
     if (time !== undefined) this.#checkAge({ timestampOf: () => time, defaultTimestamp: time }, 0)

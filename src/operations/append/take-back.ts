@@ -1,3 +1,9 @@
+/**
+ * Makes an append to a directory all or nothing, for `import` and `copy`. Such an append keeps a
+ * journal, which lists the partitions that it changes (storage/opening/unfinished.ts). After a
+ * failure the append is rolled back at once. After a kill the journal stays, and the next run of
+ * the same command rolls it back first.
+ */
 import { basename, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
@@ -21,9 +27,12 @@ interface Writing extends RootSessionOptions {
 }
 
 /**
- * Runs an append that leaves all its records or none. After a kill it is unfinished.
- * @param command see {@link wordsOf}
- * @param append writes with the file system that it is given, and closes its logs
+ * Runs an append under a journal, so that it leaves all its records or none. If it fails, it is
+ * rolled back, and the outcome has empty totals. If the rollback fails too, a note says how to
+ * finish it.
+ * @param command the text that identifies the command, from {@link journalKeyOf}
+ * @param append must write through the journal that it is given, which is a file system, and close
+ * its logs
  */
 export async function allOrNothing(
   place: AppendPlace,
@@ -58,15 +67,16 @@ export async function allOrNothing(
   return { totals: 'records' in totals ? withoutRecords(totals) : [], failure }
 }
 
-/** The topic and the partition that a command line names. */
+/** The topic and the partition that a command line names, if any. */
 interface Named {
   readonly topic?: string | undefined
   readonly partition?: number | undefined
 }
 
 /**
- * The words by which a repeated command knows its unfinished append. The directories of the inputs are left out,
- * because a job may be repeated on another machine.
+ * Returns the text by which a repeated command recognizes its own journal, such as `import
+ * orders.csv --topic orders`. The directories of the inputs are left out, because a job may be
+ * repeated on another machine.
  */
 export function wordsOf(
   command: string,
@@ -80,7 +90,11 @@ export function wordsOf(
   return words.join(' ')
 }
 
-/** Takes back what the same command has left unfinished. Call it first, because nothing else reads or writes there. */
+/**
+ * Rolls back the append that an earlier run of the same command has left unfinished in `dir`. Call
+ * it first, because all other code refuses to read or write a directory with an unfinished append.
+ * @param command the text that identifies the command, from {@link journalKeyOf}
+ */
 export function beginAgain(dir: string, command: string, named: Named, options: Writing): void {
   const fs = diskFileSystem
   const { topic, partition } = named
@@ -91,9 +105,10 @@ export function beginAgain(dir: string, command: string, named: Named, options: 
 }
 
 /**
- * Removes the records of an append from a log that is still open, and returns the totals of what stays. A failing disk
- * may keep them.
- * @param from the first offset to remove, where a batch begins
+ * Truncates the records of an append from a log that is still open, and returns the totals of those
+ * that stay. If the disk fails, they may all stay.
+ * @param from the first offset to remove, which must be the base offset of a batch. The default is
+ * the append's first offset.
  */
 export function takeBack(log: Log, totals: AppendTotals, from = totals.firstOffset): AppendTotals {
   if (from === null || !log.isOpen || from >= log.logEndOffset) return totals
@@ -103,7 +118,8 @@ export function takeBack(log: Log, totals: AppendTotals, from = totals.firstOffs
     log.truncateTo(from)
   } catch (error) {
     if (!(error instanceof StorageIoError)) throw error
-    // The failure may have come after the cut, from its sync.
+    // The log's size shows whether the records are gone, because the failure may have come from the
+    // sync after the truncation.
     if (size - log.sizeInBytes < totals.bytes - left.bytes) return totals
   }
   return left

@@ -3,23 +3,33 @@ import { performance } from '../../base/platform/timers.ts'
 import type { RecordGroup, RecordGroups } from '../../formats/input/record.ts'
 import type { InputRows } from '../../records/input-table.ts'
 
-/** The shortest wait. At a high rate, the records of this time share a batch. */
+/**
+ * The shortest time that the limit waits. At a high rate, the records that become due within it
+ * share a batch.
+ */
 const MIN_WAIT_MS = 5
-/** Node's timers overflow after 24 days. */
+/** The longest single wait. Node's timers overflow after 24 days. */
 const MAX_WAIT_MS = 60_000
-/** Late records catch up by this much, which covers a broker's response or a sync. */
+/**
+ * Records that are late by up to this time may catch up with the schedule. That covers the wait for
+ * a broker's response or for a sync.
+ */
 const CATCH_UP_MS = 250
 
 /**
- * Tells when records are due at a fixed rate, from the first one on. Unlike a benchmark, an append
- * does not make up for a stall of its input or its broker, because that would flood the consumers.
+ * The rate limit of `--throughput`, which releases records at a fixed rate from the first call on.
+ * Unlike a benchmark, an append does not make up for a longer stall of its input or its broker,
+ * because the burst would flood the consumers.
  */
 export class ThroughputLimit {
   readonly #msPerRecord: number
   readonly #signal: AbortSignal | undefined
   readonly #ended = new Condition()
   #isClosed = false
-  /** When the next record is due, as a time of `performance.now()`. */
+  /**
+   * The time at which the next record is due, on the clock of `performance.now()`. It is undefined
+   * before the first call.
+   */
   #dueAt: number | undefined
 
   constructor(recordsPerSecond: number, signal?: AbortSignal) {
@@ -29,8 +39,8 @@ export class ThroughputLimit {
   }
 
   /**
-   * Waits until `least` records are due, and takes all that are, up to `most`. Returns their
-   * number. Rejects with the reason of the signal.
+   * Waits until `least` records are due, and then takes all that are due, up to `most`. Returns the
+   * number taken. Rejects with the signal's reason if that is aborted.
    */
   async take(least: number, most = least): Promise<number> {
     const spanMs = least > 1 ? (least - 1) * this.#msPerRecord : 0
@@ -49,7 +59,10 @@ export class ThroughputLimit {
     }
   }
 
-  /** Ends a wait, whose timer would keep the process alive after a failed append. */
+  /**
+   * Ends the limit, and makes a waiting `take` reject. Its timer would otherwise keep the process
+   * alive after a failed append.
+   */
   readonly close = (): void => {
     this.#isClosed = true
     this.#signal?.removeEventListener('abort', this.close)
@@ -57,12 +70,15 @@ export class ThroughputLimit {
   }
 }
 
-/** The limit of `--throughput`, where a negative rate means none. */
+/**
+ * Returns the limit for a value of `--throughput`, in records per second, or undefined if the rate
+ * is not positive.
+ */
 export function limitOf(rate = -1, signal?: AbortSignal): ThroughputLimit | undefined {
   return rate > 0 ? new ThroughputLimit(rate, signal) : undefined
 }
 
-/** The same records, in groups that each come when they are due. */
+/** Yields the same records, split into groups that each arrive when they are due. */
 export async function* whenDue(groups: RecordGroups, limit: ThroughputLimit): RecordGroups {
   for await (const group of groups) {
     for (const { table, start: first, end } of group) {

@@ -1,11 +1,15 @@
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import { CONFIGS_WITHOUT_EFFECT } from '../../storage/index.ts'
 
-/** A leader refuses records by this config, so it is noted even if the user has not given it. */
+/**
+ * Kafka's leader refuses records by this config and we do not, so it gets a note even if it comes
+ * from the metadata log and not from the user.
+ */
 const MAX_DECOMPRESSED = 'max.decompressed.message.bytes'
 const BY_RETAIN = '"kafkats retain" takes it'
 const BY_COMPACT = 'it applies to compaction'
 
+/** For each config that an append ignores, the explanation in its note. */
 const REASONS = new Map([
   [MAX_DECOMPRESSED, 'records are not checked against it'],
   ['retention.ms', BY_RETAIN],
@@ -18,7 +22,10 @@ const REASONS = new Map([
   ['compression.lz4.level', 'kafkats has one compressor for all its levels'],
 ])
 
-/** Names the topic configs that an append to a directory takes and does not enforce. */
+/**
+ * Returns a note for each topic config that an append to a directory accepts but does not enforce,
+ * such as `--config retention.ms=…`.
+ */
 export function unenforcedNotes(configs: TopicConfigs): readonly string[] {
   const stored = configs
     .from('topic', 'broker', 'cluster')

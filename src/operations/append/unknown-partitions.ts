@@ -7,10 +7,16 @@ import { parsePartitionFolder, topicIdIn, type TopicPartition } from '../../stor
 import type { PartitionDir } from '../../sources/locate/log-place.ts'
 
 /**
- * Refuses a partition that the metadata log of its log directory does not list, because a broker would rename it as a stray. A
- * single node of kafkats takes in the logs of a program, so a program may add one there, and a command may append to it.
+ * Refuses an append to a partition that the metadata log of its log directory does not list,
+ * because a broker would rename that partition as a stray.
  *
- * Throws InvalidArgumentError.
+ * There is one exception. A single kafkats node registers the unlisted logs that a program has
+ * created with `openLog`. In the log directory of such a node, a program may therefore create a
+ * partition, and a command may append to it once it exists.
+ *
+ * @param isProgram whether the writer is a program that uses the library, and not one of our
+ * commands
+ * @throws InvalidArgumentError
  */
 export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean): void {
   const { fs, dir, node } = place
@@ -35,7 +41,11 @@ export function refuseUnknownPartition(place: PartitionDir, isProgram: boolean):
   )
 }
 
-/** False if the metadata cannot tell. A directory that has only been formatted has no topics yet. */
+/**
+ * Returns whether the metadata log is known not to list the partition, and false if the metadata
+ * cannot tell. A log directory that has only been formatted has no topics yet, so every partition
+ * is unlisted there.
+ */
 function isUnlisted(
   { fs, dir, node }: PartitionDir,
   { topic, partition }: TopicPartition,

@@ -1,10 +1,14 @@
+/**
+ * Makes the input of `append` from whole values: the texts of `--value`, or with `--input whole`
+ * the content of each file.
+ */
 import { decodeBytes } from '../../formats/encoding.ts'
 import type { Input } from '../../formats/input/input.ts'
 import type { RecordGroups } from '../../formats/input/record.ts'
 import { TableFiller } from '../../formats/input/table-filler.ts'
 import type { FieldNotation } from '../../formats/input/written-fields.ts'
 
-/** A record without a key for each value. */
+/** Yields one record without a key for each value. A null value makes a tombstone. */
 export async function* valueRecords(values: readonly (Uint8Array | null)[]): RecordGroups {
   const records = values.map((value, i) => ({
     key: null,
@@ -15,9 +19,11 @@ export async function* valueRecords(values: readonly (Uint8Array | null)[]): Rec
 }
 
 /**
- * A record without a key for each input.
- * @param namesFiles the error of a schema names the file
- * @param takesEmpty whether the input of this name, whose value is empty, becomes a record
+ * Yields one record without a key for each input, whose whole content is the value.
+ * @param namesFiles whether an error of schema encoding should name the file, as is useful if there
+ * are several
+ * @param takesEmpty is called with the name of an empty input, and returns whether it still becomes
+ * a record
  */
 export async function* wholeRecords(
   inputs: Iterable<Input>,
