@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 
-/** Encoded batches in one buffer. A Buffer for each would take more memory than a small batch does. */
+/**
+ * A list of encoded record batches, stored one after the other in a single buffer. A separate
+ * Buffer object for each would take more memory than a small batch does. `bench write` keeps the
+ * batches of a replayed log in it.
+ */
 export class BatchList implements Iterable<Buffer> {
   #bytes: Buffer = Buffer.alloc(0)
+  /** The end position of each batch in `#bytes`, excluded. */
   readonly #ends: number[] = []
 
   get length(): number {
@@ -14,7 +19,7 @@ export class BatchList implements Iterable<Buffer> {
     return this.#ends.at(-1) ?? 0
   }
 
-  /** Copies the batch. */
+  /** Appends a copy of the batch. */
   push(batch: Buffer): void {
     const start = this.sizeInBytes
     const end = start + batch.length
@@ -23,6 +28,7 @@ export class BatchList implements Iterable<Buffer> {
     this.#ends.push(end)
   }
 
+  /** Returns a view of the batch with this index, and not a copy. */
   at(index: number): Buffer {
     assert(index < this.length)
     return this.#bytes.subarray(index === 0 ? 0 : this.#ends[index - 1], this.#ends[index])

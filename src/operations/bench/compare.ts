@@ -1,18 +1,29 @@
+/**
+ * Implements `bench --compare A.json B.json`, which pairs the results in two files that benchmarks
+ * printed with `--json`. A run is one result in such a file, which is the measurement of one
+ * combination of settings.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { BenchResult } from './result.ts'
 
-/** The same run in two files, before and after. */
+/** A run from file A, and its counterpart from file B. */
 export interface BenchComparison {
   readonly bench: string
-  /** The settings that distinguish the run from the others in its file; those of A if the two differ. */
+  /** The settings of the run. If the two runs differ in some, these are A's. */
   readonly config: Readonly<Record<string, unknown>>
   readonly a: ComparedRun
   readonly b: ComparedRun
-  /** Throughput of B by that of A: above 1, B is faster. */
+  /** B's throughput divided by A's. A value above 1 means that B is faster. */
   readonly speedup: number
-  /** Whether both have rounds whose rates lie among each other's, so that the difference may be none. */
+  /**
+   * Whether the ranges of the two runs' rates per round overlap, so that their difference may be
+   * noise. It is false unless both have at least two rounds.
+   */
   readonly roundsOverlap: boolean
-  /** Settings in which the two differ, if the other file has no run with the same ones. */
+  /**
+   * The settings in which the two runs differ. There are some only if B has no run with exactly A's
+   * settings.
+   */
   readonly differences: readonly SettingDifference[]
 }
 
@@ -22,7 +33,7 @@ export interface SettingDifference {
   readonly b: unknown
 }
 
-/** What two files have in common, and what each has alone. */
+/** The paired runs of two files, and the runs of each file that have no counterpart. */
 export interface BenchComparisons {
   readonly pairs: readonly BenchComparison[]
   readonly onlyA: readonly LoneRun[]
@@ -38,24 +49,29 @@ export type ComparedRun = Pick<
   'mibPerSecond' | 'recordsPerSecond' | 'latencyMs' | 'node' | 'cpus'
 > & { readonly rounds?: readonly number[] }
 
-/** Older results have no rounds. */
+/** A result as it is read from a file. Results of older releases have no `rounds`. */
 type ReadResult = Omit<BenchResult, 'rounds'> & { readonly rounds?: readonly number[] }
 
 interface ResultFile {
   readonly name: string
-  /** What is in it. */
+  /** The content of the file. */
   readonly text: string
 }
 
-/** Decided during a run, so they do not identify it. */
+/**
+ * The fields of a result's `config` that are decided during the run, and therefore do not identify
+ * it.
+ */
 const OUTCOMES = ['warmUpBytes', 'passes']
 const PERCENTILES = ['p50', 'p95', 'p99', 'p999', 'max'] as const
 
 /**
- * Pairs what two files of `bench --json` have in common, in the order of the first: runs with the same settings, and then
- * those that differ only in their load (sizes, rate, partitions and payload), which the pair names.
+ * Pairs the runs of two files, in the order of the first file. Runs with the same settings are
+ * paired first. The remaining ones are paired if they differ only in their load (sizes, rate,
+ * partitions and payload), and the pair lists those differences.
  *
- * Throws InvalidArgumentError for a file that is not one, and if no run is in both.
+ * Throws InvalidArgumentError if a file does not hold benchmark results, or if no run has a
+ * counterpart.
  */
 export function compareBenches(a: ResultFile, b: ResultFile): BenchComparisons {
   const before = readResults(a)
@@ -136,8 +152,9 @@ function exactKey(result: ReadResult): string {
 }
 
 /**
- * What is done, whatever the load: source, codec, fsync and their like are words. A level counts as another codec,
- * because the compared rates are those of the compressed bytes.
+ * Returns a key for the kind of work that a run does, whatever its load. The kind consists of the
+ * settings that are not numbers, such as the source, the codec and fsync. A compression level
+ * counts as another codec, because the compared rates are those of the compressed bytes.
  */
 function kindKey(result: ReadResult): string {
   const words = Object.entries(configOf(result)).filter(

@@ -15,12 +15,17 @@ import {
 import { refuseNewStranger } from '../../sources/locate/foreign-folder.ts'
 import type { BenchPlace } from './result.ts'
 
-/** A run leaves as much free space as it takes, up to this size. */
+/**
+ * A benchmark needs as much additional free space as it writes, as a reserve, but at most this
+ * much.
+ */
 const MAX_SPARE_BYTES = 64 * 1024 * 1024
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /**
- * The directory of a run: a temporary one, removed when it is closed and on Ctrl-C; or the caller's, whose files stay.
+ * The directory in which a benchmark creates its partitions. By default it is temporary, and is
+ * removed by `close` or at a stop signal such as Ctrl-C. With `--dir` it is the user's, and its
+ * files stay.
  */
 export class BenchFolder {
   readonly path: string
@@ -35,8 +40,10 @@ export class BenchFolder {
   }
 
   /**
-   * Throws InvalidArgumentError for a directory of the caller's that is not empty, StorageIoError.
-   * @param needsDisk the run measures fsync, so a directory in memory is refused unless the caller has named it
+   * Creates a temporary directory, or takes the user's `dir`, which must be empty or absent. Throws
+   * InvalidArgumentError if it is not, and StorageIoError.
+   * @param needsDisk whether the benchmark measures fsync. A temporary directory on a file system
+   * in memory is then refused.
    */
   static open(dir?: string, needsDisk = false): BenchFolder {
     if (dir === undefined) {
@@ -65,18 +72,27 @@ export class BenchFolder {
     return new BenchFolder(path, false)
   }
 
-  /** What a result says about the directory. A temporary one is gone by then, so its parent is named. */
+  /**
+   * The location that a result reports. A temporary directory is gone by the time the result is
+   * read, so its parent is named.
+   */
   get place(): BenchPlace {
     const { path } = this
     return { directory: this.isTemporary ? dirname(path) : path, fileSystem: diskTypeOf(path) }
   }
 
-  /** Makes the partitions no more readable than the logs whose records they get. */
+  /**
+   * Restricts the permissions of later partitions, so that only those who can read the replayed
+   * logs can read the copies of their records.
+   */
   limitTo(origins: readonly Origin[]): void {
     if (origins.length > 0) this.#readers = new Readers(origins, join(this.path, 'bench-0'))
   }
 
-  /** Path of a partition directory that has no files yet. Throws StorageIoError if `bytes` would fill the disk. */
+  /**
+   * Returns the path for a new partition directory, which has no files yet. Throws StorageIoError
+   * if writing `bytes` would fill the disk.
+   */
   nextPartition(bytes: number): string {
     this.#ensureRoom(bytes)
     const partition = join(this.path, `bench-${this.#partitions++}`)
@@ -84,14 +100,17 @@ export class BenchFolder {
     return partition
   }
 
-  /** Removes the partitions that an earlier round wrote, for the next one. Throws as {@link nextPartition} does. */
+  /**
+   * Removes the files that an earlier round wrote to the partitions, so that the next round starts
+   * empty. Throws as {@link nextPartition} does.
+   */
   renew(partitions: readonly string[], bytes: number): void {
     for (const partition of partitions) rmSync(partition, { recursive: true, force: true })
     this.#ensureRoom(bytes)
     for (const partition of partitions) this.#limit(partition)
   }
 
-  /** Removes a partition of a temporary directory, to make space for the next run. */
+  /** Removes a partition to free its space, if the directory is temporary. */
   discard(partition: string): void {
     if (this.isTemporary) rmSync(partition, { recursive: true, force: true })
   }

@@ -1,6 +1,6 @@
 import { createHistogram } from 'node:perf_hooks'
 
-/** Percentiles of the latencies of one run, in milliseconds. */
+/** The percentiles of a benchmark's latencies, in milliseconds. `p999` is the 99.9th. */
 export interface LatencyMs {
   readonly p50: number
   readonly p95: number
@@ -9,9 +9,12 @@ export interface LatencyMs {
   readonly max: number
 }
 
-/** Counts durations to three significant digits, so that memory does not grow with the run. `max` is exact. */
+/**
+ * A histogram of durations with three significant digits, whose memory does not grow with the
+ * number of samples. The maximum is exact.
+ */
 export class LatencyHistogram {
-  /** Node's histogram starts at 1, so it has each duration in nanoseconds plus one. */
+  /** Holds each duration in nanoseconds plus one, because Node's histogram cannot record 0. */
   readonly #histogram = createHistogram()
   #maxMs = 0
 
@@ -24,7 +27,10 @@ export class LatencyHistogram {
     if (ms > this.#maxMs) this.#maxMs = ms
   }
 
-  /** The duration that a `share` (above 0, up to 1) of all do not exceed; 0 if nothing was added. */
+  /**
+   * Returns the duration that the given share of all samples do not exceed, or 0 if there are none.
+   * `share` is above 0 and at most 1.
+   */
   percentileMs(share: number): number {
     if (share === 1 || this.total === 0) return this.#maxMs
     return Math.min(this.#maxMs, (this.#histogram.percentile(share * 100) - 1) / 1e6)
@@ -42,7 +48,7 @@ export class LatencyHistogram {
   }
 }
 
-/** To a tenth of a microsecond, which is as fine as the clock is. */
+/** Rounds to a tenth of a microsecond, which is the resolution of the clock. */
 function rounded(ms: number): number {
   return Math.round(ms * 1e4) / 1e4
 }

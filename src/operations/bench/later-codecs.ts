@@ -1,3 +1,8 @@
+/**
+ * Finds the codecs in the part of a log that follows the sample which `bench write LOG` replays
+ * (operations/bench/log-sample.ts). If they differ from the sample's, the estimated size of the log
+ * may be far off, and the user gets a note.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { extentOf } from '../../sources/locate/replica-extent.ts'
@@ -5,15 +10,23 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 import { hasMounts, segmentBases } from '../../storage/index.ts'
 
+/**
+ * The number of equal stretches of offsets into which the rest of the log is divided. The start of
+ * each is probed.
+ */
 const STRETCH_COUNT = 64n
-/** Of each stretch. A bucket would have to send all these bytes, so there one batch must do. */
+/**
+ * One probe walks the headers of this many bytes of batches. In a bucket or an archive it takes
+ * only one batch, because all these bytes would have to be fetched.
+ */
 const MAX_BYTES_ON_DISK = 16 * 1024 * 1024
 
 /**
- * The codecs of a log's records from an offset on, by the headers of its batches. A long log is
- * only probed, at even distances and at its end. What cannot be read is left out.
+ * Returns the codecs of a log's batches from offset `from` on, according to their headers. A long
+ * log is only probed, at even distances and at its end. Parts that are damaged or missing are
+ * skipped.
  *
- * @param segment base offset of the one segment that counts
+ * @param segment the base offset of the only segment to look at, or undefined for the whole log
  */
 export function codecsFrom(
   partition: PartitionPath,

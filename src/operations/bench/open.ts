@@ -15,12 +15,19 @@ import type { LatencyHistogram } from './latency.ts'
 import type { BenchMode, BenchSubject, FolderState, Round, Tally } from './result.ts'
 import { logConfigOf, writePartition, type BenchResources } from './step.ts'
 
-/** Openings of a round: as many as take this long, because opening a closed log is very fast. */
+/**
+ * A round opens the log repeatedly until that has taken this long, because one opening of a cleanly
+ * closed log is too fast to measure.
+ */
 const MIN_ROUND_MS = 200
 const MAX_OPENINGS = 100
 const INDEX_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX]
 
-/** Opening a partition for writing, with the recovery that the state of its directory asks for. */
+/**
+ * The subject of `bench open` (see `BenchSubject` in operations/bench/result.ts). It writes a
+ * partition once, and then measures how long it takes to open it for writing, including the
+ * recovery that the mode's `state` needs.
+ */
 export class OpenSubject implements BenchSubject {
   readonly mode: BenchMode
   readonly #resources: BenchResources
@@ -78,7 +85,10 @@ export class OpenSubject implements BenchSubject {
     this.#made = undefined
   }
 
-  /** Opens the closed partition in the state of the mode, and closes it again; returns the milliseconds of opening. */
+  /**
+   * Puts the closed partition into the mode's state, opens it, and closes it again. Returns the
+   * milliseconds that the opening alone took.
+   */
   #open(partition: string, content: Tally): number {
     const { state = 'clean' } = this.mode
     const options = { config: logConfigOf(this.mode), create: false, permit: permitWithoutCuts() }
@@ -96,10 +106,13 @@ export class OpenSubject implements BenchSubject {
   }
 }
 
-/** Closes the files of `log` so that the next opening has to recover all of it. */
+/**
+ * Closes the files of `log` as a crash would, so that the next opening has to recover all of it.
+ * For `no-indexes` it also removes the index files.
+ */
 function leaveAsACrash(log: Log, state: FolderState): void {
   log.abandon()
-  // A writer that dies has written no snapshot at the end.
+  // A writer that crashes has written no producer snapshot at the log end offset.
   rmSync(join(log.dir, snapshotFileName(log.logEndOffset)), { force: true })
   if (state !== 'no-indexes') return
   for (const name of readdirSync(log.dir)) {

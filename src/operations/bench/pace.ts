@@ -1,11 +1,18 @@
 import { sleep } from '../../base/platform/timers.ts'
 
-/** Timers can be a millisecond late, which would count as latency, so the end of a wait polls the clock. */
+/**
+ * The last milliseconds of a wait are spent polling the clock. A timer can be a millisecond late,
+ * and that would count as latency.
+ */
 const POLLED_MS = 2
-/** Node's timers overflow after 24 days. */
+/** The longest single sleep. Node's timers overflow after 24 days. */
 const MAX_SLEEP_MS = 60_000
 
-/** The schedule of a fixed rate, which begins with the first wait. A late batch does not postpone those after it. */
+/**
+ * The schedule of `bench write --throughput`, which makes records due at a fixed rate from the
+ * first wait on. A late batch does not postpone the later ones, so a stall shows in the latency of
+ * every batch that it delays.
+ */
 export class Pace {
   readonly #msPerRecord: number
   #startedAt: number | undefined
@@ -14,7 +21,10 @@ export class Pace {
     this.#msPerRecord = 1000 / recordsPerSecond
   }
 
-  /** Waits until so many records are due in all. Returns when they were due, as a time of `performance.now()`. */
+  /**
+   * Waits until `recordCount` records are due, counted from the start. Returns the time at which
+   * they were due, on the clock of `performance.now()`.
+   */
   async waitFor(recordCount: number): Promise<number> {
     this.#startedAt ??= performance.now()
     const dueAt = this.#startedAt + recordCount * this.#msPerRecord

@@ -5,24 +5,31 @@ import { Input } from '../../formats/input/input.ts'
 import { inMebibytes } from '../../formats/input/limits.ts'
 import { asUtf8 } from '../../formats/input/text-reader.ts'
 
-/** The values stay in memory, so that reading them is not measured. */
+/**
+ * The limits on how much of a payload file is used. Its values stay in memory, so that reading them
+ * is not measured.
+ */
 const MAX_BYTES = 64 * 1024 * 1024
 const MAX_LINES = 100_000
 
-/** The user's own values for a benchmark. */
+/** The user's own record values for `bench write --payload-file`. */
 export interface Payload {
-  /** There is at least one, and none is empty. */
+  /** The values, in the order of the file. There is at least one, and none is empty. */
   readonly values: readonly Buffer[]
   readonly meanBytes: number
-  /** It is the same for the same values, whatever the file's name, charset and line ends. */
+  /**
+   * A hash that is the same for the same values, whatever the file's name, charset and line ends.
+   * `bench --compare` recognizes the input by it.
+   */
   readonly digest: string
 }
 
 /**
- * Takes a value from each line that is not empty. Of a large file or an endless pipe it reads only the beginning.
- * Throws InvalidInputError for a file that is not text or has no value.
+ * Reads a payload file, in which each line that is not empty is a value. Of a large file or an
+ * endless pipe it reads only the beginning. Throws InvalidInputError for a file that is not text or
+ * has no value.
  *
- * @param path `-` for stdin
+ * @param path the file, or `-` for stdin
  */
 export async function readPayload(path: string, onNote: (text: string) => void): Promise<Payload> {
   const input = Input.open(path)
@@ -33,8 +40,9 @@ export async function readPayload(path: string, onNote: (text: string) => void):
   const hash = createHash('sha256')
   let bytes = 0
   let isCut = text.length > MAX_BYTES
-  // In ISO 8859-1, the index of a character is that of its byte.
-  // A pattern for the line itself can overflow V8's stack on a long one.
+  // The text is searched as ISO 8859-1, in which the index of a character is that of its byte. The
+  // pattern matches only the line ends, because one for a whole line can overflow V8's stack on a
+  // long line.
   let next = 0
   for (const { index: end } of text.toString('latin1').matchAll(/[\r\n]|$/g)) {
     const value = text.subarray(next, end)
@@ -59,7 +67,7 @@ export async function readPayload(path: string, onNote: (text: string) => void):
   return { values, meanBytes: bytes / values.length, digest: hash.digest('hex').slice(0, 16) }
 }
 
-/** The input as UTF-8, until it ends or has exceeded {@link MAX_BYTES}. */
+/** Reads the input as UTF-8, until it ends or has exceeded {@link MAX_BYTES}. */
 async function startOfText(input: Input): Promise<Buffer> {
   const parts: Buffer[] = []
   let bytes = 0

@@ -4,10 +4,17 @@ import type { LatencyHistogram } from './latency.ts'
 import { Tally, type BenchMode, type BenchSubject, type Round } from './result.ts'
 import { walk, warmUpBytes, writePartition, type BenchResources, type Step } from './step.ts'
 
-/** A round passes over the log until this time is used: one pass over a small log shows little. */
+/**
+ * A round reads the whole log repeatedly until that has taken this long, because one pass over a
+ * small log is too short to measure.
+ */
 const MIN_ROUND_MS = 200
 
-/** Walking a log that was just written and closed: `read` decodes its records, `verify` computes its checksums. */
+/**
+ * The subject of `bench read` and `bench verify` (see `BenchSubject` in
+ * operations/bench/result.ts). It writes and closes a log once, and then measures passes over it.
+ * `read` decodes every record, and `verify` computes the checksum of every batch.
+ */
 export class ReadSubject implements BenchSubject {
   readonly mode: BenchMode
   readonly #resources: BenchResources

@@ -8,7 +8,12 @@ import type { LogSample } from './log-sample.ts'
 import type { BenchWatch } from './result.ts'
 import type { Workload } from './workload.ts'
 
-/** The batches of a log, in order and then again. Their payload is the encoded records. */
+/**
+ * The workload of `bench write LOG`, which gives the batches of a log's sample
+ * (operations/bench/log-sample.ts) in order, and then starts over. `Workload` in
+ * operations/bench/workload.ts describes the methods. The payload of a batch is its encoded records
+ * before compression.
+ */
 export class Replay implements Workload {
   lastPayloadBytes = 0
   readonly #sample: LogSample
@@ -16,6 +21,7 @@ export class Replay implements Workload {
   readonly #pool: BatchPool
   readonly #ready = new BatchList()
   #storedBytes: number | undefined
+  /** The index of the next batch in the sample. */
   #next = 0
   #decoded: readonly LogRecord[] | undefined
 
@@ -25,7 +31,10 @@ export class Replay implements Workload {
     this.#pool = new BatchPool(codec)
   }
 
-  /** What the sample would take with the codec. As in a copy, each batch keeps its records' bytes. */
+  /**
+   * Returns the size that the sample would have with this workload's codec. As in `kafkats copy`,
+   * each batch keeps its encoded records, and only their compression changes.
+   */
   async storedBytes(watch: BenchWatch): Promise<number> {
     if (this.#storedBytes !== undefined) return this.#storedBytes
     const { compression, compressionLevel: level } = this.#codec
@@ -37,7 +46,7 @@ export class Replay implements Workload {
     return (this.#storedBytes = bytes)
   }
 
-  /** Call it before {@link readyBatch}. */
+  /** Encodes and compresses all batches in advance. Call it before {@link readyBatch}. */
   async makeReadyBatches(watch: BenchWatch): Promise<void> {
     if (this.#ready.length > 0) return
     const now = BigInt(Date.now())
@@ -75,7 +84,11 @@ export class Replay implements Workload {
     return (this.#decoded ??= [...new RecordBatch(this.#sample.batches.at(this.#next)).records()])
   }
 
-  /** The records keep their distances in time, but end at `timestamp`, so that their age rolls no segment. */
+  /**
+   * Encodes the next batch, or its first `count` records. The timestamps keep their distances, but
+   * are shifted so that the latest is `timestamp`. Otherwise their age could make the log roll a
+   * segment.
+   */
   pooledBatch(timestamp: bigint, count = this.nextCount): Buffer {
     const records = this.decodeNext()
     let latest = -1n
@@ -93,7 +106,7 @@ export class Replay implements Workload {
 
   readyBatch(): Buffer {
     const batch = this.#ready.at(this.#next)
-    // The last append has written its offset there.
+    // Reset the base offset, which the previous append of this buffer has overwritten.
     batch.writeBigInt64BE(0n, OFFSET_POSITION)
     this.#advance(this.#sample.batches.at(this.#next).length)
     return batch

@@ -1,3 +1,9 @@
+/**
+ * The types that the benchmarks share, and the calculation of a result. A mode (`BenchMode`) is one
+ * combination of settings to measure. Its subject (`BenchSubject`) is the object that does the
+ * work, and a round (`Round`) is one timed repetition of that work. The result of a mode
+ * (`BenchResult`) reports its median round. operations/bench/run.ts drives them.
+ */
 import { hostCores } from '../../base/platform/machine-limits.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import type { Headers } from '../../records/input-table.ts'
@@ -10,98 +16,130 @@ export const BENCHES = ['write', 'read', 'verify', 'open'] as const
 
 export type Bench = (typeof BENCHES)[number]
 
-/** `records`: encoding and compressing are measured too. `batches`: what a broker does with a producer's batch. */
+/**
+ * The values of `bench write --from`. With `records`, encoding and compressing each batch is
+ * measured too. With `batches`, only the append of an encoded batch is measured, which is a
+ * broker's work for a producer.
+ */
 export const SOURCES = ['records', 'batches'] as const
 
-/** `never`: the page cache. `batch`: after each append. `end`: once a round, within the measured time. */
+/**
+ * The values of `bench write --fsync`. `never` measures only the page cache, `batch` syncs after
+ * each append, and `end` syncs once in each round, within the measured time.
+ */
 export const FSYNC_MODES = ['never', 'batch', 'end'] as const
 
 /**
- * How the directory was left that is opened. `clean`: the log was closed. `unclean`: its writer died, and everything is
- * checked. `no-indexes`: the same, with the index files gone.
+ * The values of `bench open --state`, which say how the partition was left. With `clean` the log
+ * was closed. With `unclean` its writer has crashed, so that every batch is checked. `no-indexes`
+ * is the same with the index files removed.
  */
 export const FOLDER_STATES = ['clean', 'unclean', 'no-indexes'] as const
 
 export type FolderState = (typeof FOLDER_STATES)[number]
 
+/** One combination of settings to measure. A command line with lists of values gives several. */
 export interface BenchMode {
   readonly bench: Bench
-  /** Bytes of log that a round writes, reads or opens. */
+  /** The number of log bytes that a round writes, reads or opens. */
   readonly size: number
-  /** Of `write` alone: a round ends after this many records, and `size` is only that of their data. */
+  /**
+   * The number of records after which a round of `write` ends, if one was given. `size` is then
+   * only the size of their data.
+   */
   readonly records?: number
-  /** The bytes of each value, or their rounded mean for a payload file or a log. */
+  /** The size of each value in bytes, or the rounded mean for a payload file or a replayed log. */
   readonly recordSize: number
-  /** For a log it is the rounded mean. */
+  /** The number of records in each batch, or the rounded mean for a replayed log. */
   readonly recordsPerBatch: number
   readonly compression: CompressionType
-  /** Of `write` alone: the level of gzip or zstd, if one was given. */
+  /** The level of gzip or zstd, if one was given. Only `write` has it. */
   readonly compressionLevel?: number
-  /** Of `write` alone. */
+  /** Whether `write` starts from records or from encoded batches. */
   readonly from?: (typeof SOURCES)[number]
-  /** Of `write` alone. */
+  /** When `write` syncs the log. */
   readonly fsync?: (typeof FSYNC_MODES)[number]
-  /** Of `write` alone: the user's values. A round also ends when they amount to `size`. */
+  /**
+   * The user's own values for `write`. A round also ends when they amount to `size` before
+   * compression.
+   */
   readonly payload?: Payload
-  /** Of `write` alone: the log that is replayed. A round also ends when its records amount to `size`. */
+  /**
+   * The beginning of the log that `write` replays. A round also ends when its records amount to
+   * `size` before compression.
+   */
   readonly sample?: LogSample
-  /** Of `write` alone: the number of different keys, if the records have any. */
+  /** The number of different keys that `write` uses, if the records have keys. */
   readonly keys?: number
-  /** Of `write` alone: every record has these. */
+  /** The headers that `write` adds to every record. */
   readonly headers?: Headers
-  /** Of `write` alone: the fixed rate in records per second, if there is one. */
+  /** The fixed rate of `write` in records per second, if there is one. */
   readonly throughput?: number
-  /** Of `write` alone: the number of partitions, if there are several. */
+  /** The number of partitions to which `write` appends in turn, if there are several. */
   readonly partitions?: number
-  /** Of `open` alone. */
+  /** The state in which `open` finds the partition. */
   readonly state?: FolderState
-  /** Of `open` alone: `segment.bytes`. */
+  /** The `segment.bytes` of the partition that `open` opens. */
   readonly segmentSize?: number
 }
 
-/** The mode, and what else was decided for the run. */
+/**
+ * The settings in a printed result: those of the mode, and those that were decided during the run.
+ */
 export interface BenchConfig extends Omit<BenchMode, 'bench' | 'payload' | 'sample' | 'headers'> {
   /** The number of headers that each record was given, if any. */
   readonly headers?: number
-  /** The size of their keys and values together. */
+  /** The total size of those headers' keys and values. */
   readonly headerBytes?: number
-  /** Identifies the values of a payload file, or the records of a log. */
+  /** A hash that identifies the values of a payload file, or the records of a replayed log. */
   readonly payloadDigest?: string
-  /** Bytes that went first and are not counted. */
+  /** The number of bytes that were processed as a warm-up, and are not counted. */
   readonly warmUpBytes: number
-  /** How often the whole log was read or opened in the median round. */
+  /** The number of times that the whole log was read or opened in the median round. */
   readonly passes?: number
 }
 
-/** The log that `write` has replayed. */
+/**
+ * The description of the log that `write` has replayed, with an estimate of its size under the
+ * mode's codec.
+ */
 export interface ReplayedLog {
   readonly partition: string
-  /** Those of the replayed batches. */
+  /** The codecs of the replayed batches, as they are stored. */
   readonly codecs: readonly CompressionType[]
-  /** The codecs that only the rest of the log has, if there are any. */
+  /** The codecs that occur only in the rest of the log, if there are any. */
   readonly otherCodecs?: readonly CompressionType[]
-  /** What its batches take now. */
+  /** The present size of the whole log. */
   readonly bytes: number
-  /** How much of that was read. */
+  /** The part of that size which was read as the sample. */
   readonly sampledBytes: number
-  /** What they would take with the codec of the run, if the rest compresses as the part that was read does. */
+  /**
+   * The size that the log would have with the mode's codec, if the rest compresses as the sample
+   * does.
+   */
   readonly predictedBytes: number
 }
 
-/** Where a run has written. */
+/** The location to which a benchmark has written. */
 export interface BenchPlace {
-  /** That of `--dir`, or the one that held the temporary directory. */
+  /** The directory of `--dir`, or else the parent of the temporary directory. */
   readonly directory: string
-  /** Such as `ext4` or `tmpfs`, or `unknown`. */
+  /** The type of the file system, such as `ext4` or `tmpfs`, or `unknown`. */
   readonly fileSystem: string
 }
 
-/** What `bench … --json` prints. Amounts, time and rates are those of the median round, so they belong together. */
+/**
+ * The result of one mode, as `bench … --json` prints it. The amounts, the time and the rates are
+ * all those of the median round, so they agree with each other.
+ */
 export interface BenchResult extends BenchPlace {
   readonly bench: Bench
-  /** Of batches, as they are in the log. */
+  /** The size of the batches as they are stored in the log, after compression. */
   readonly bytes: number
-  /** The bytes of the values from a payload file, or of a log's uncompressed records. Otherwise each record has `config.recordSize`. */
+  /**
+   * The size of the values from a payload file, or of a replayed log's uncompressed records. It is
+   * absent for generated values, each of which has `config.recordSize`.
+   */
   readonly payloadBytes?: number
   readonly records: number
   readonly batches: number
@@ -109,37 +147,51 @@ export interface BenchResult extends BenchPlace {
   readonly mibPerSecond: number
   readonly recordsPerSecond: number
   /**
-   * Over all rounds. Of one batch: from its records (or bytes) to the end of the append and its fsync; or of decoding or
-   * checking it. For `open` of one opening. At a fixed rate it counts from when the batch was due.
+   * The latency of one batch, over all rounds. For `write` it runs from the batch's records or
+   * bytes to the end of the append and its fsync, and at a fixed rate from the time at which the
+   * batch was due. For `read` and `verify` it is the time to decode or check the batch, and for
+   * `open` that of one opening.
    */
   readonly latencyMs: LatencyMs
-  /** MiB/s of each round, as they went; those of several modes took turns. */
+  /**
+   * The MiB/s of each round, in the order in which they ran. The rounds of several modes took
+   * turns.
+   */
   readonly rounds: readonly number[]
   readonly log?: ReplayedLog
   readonly config: BenchConfig
   /** Node's version. */
   readonly node: string
-  /** How many processors the machine has. */
+  /** The number of processors that the machine has. */
   readonly cpus: number
 }
 
-/** Observers of a run: a progress line, and time for signals in the long synchronous loops. */
+/**
+ * The hooks that the caller gives a benchmark: `start` opens a progress line, and
+ * `yieldToEventLoop` lets signals be handled during the long synchronous loops.
+ */
 export interface BenchWatch {
   start(text: string, totalBytes: number): Promise<{ update(bytes: number): void; stop(): void }>
   yieldToEventLoop(): Promise<void> | undefined
 }
 
-/** What was done so far. */
+/** The running totals of a round or of a warm-up. */
 export class Tally {
   bytes = 0
   payloadBytes = 0
   records = 0
   batches = 0
-  /** The time that the benchmark took for itself between the batches. */
+  /**
+   * The time between batches that the benchmark spent on its own work, and that is subtracted from
+   * the round.
+   */
   unmeasuredMs = 0
   readonly latency: LatencyHistogram
 
-  /** @param latency counts the durations; several rounds may share it */
+  /**
+   * @param latency the histogram that gets the duration of each batch. Several rounds may share
+   * one.
+   */
   constructor(latency = new LatencyHistogram()) {
     this.latency = latency
   }
@@ -152,7 +204,10 @@ export class Tally {
   }
 }
 
-/** One measured stretch. */
+/**
+ * The totals of one timed round. `passes` is the number of times that it read or opened the whole
+ * log.
+ */
 export interface Round {
   readonly bytes: number
   readonly records: number
@@ -163,19 +218,31 @@ export interface Round {
   readonly passes?: number
 }
 
-/** One mode of a run, prepared once and measured round by round. */
+/** The object that measures one mode. It is prepared once, and then runs one round at a time. */
 export interface BenchSubject {
   readonly mode: BenchMode
-  /** After {@link prepare}: what the mode's sample takes with its codec. */
+  /**
+   * The size that the mode's replayed sample has with the mode's codec. {@link prepare} sets it,
+   * and only for a replayed log.
+   */
   readonly storedBytes?: number | undefined
-  /** Makes what is to be read or opened, and warms up; nothing of it is counted. */
+  /**
+   * Does the untimed setup, such as writing the log that is to be read or opened, and warming up.
+   */
   prepare(): Promise<void>
-  /** @param text for the progress line, such as `round 2 of 5` */
+  /**
+   * Runs one timed round.
+   * @param text the label for the progress line, such as `round 2 of 5`
+   * @param latency the histogram that all rounds of this mode share
+   */
   round(text: string, latency: LatencyHistogram): Promise<Round>
   close(): void
 }
 
-/** The result of a mode whose rounds are over; there is at least one. */
+/**
+ * Builds the result of a mode from its finished rounds, of which there must be at least one.
+ * @param storedBytes see {@link BenchSubject.storedBytes}
+ */
 export function resultOf(
   mode: BenchMode,
   rounds: readonly Round[],
@@ -229,7 +296,10 @@ function replayedLog(sample: LogSample, storedBytes: number): ReplayedLog {
   }
 }
 
-/** The median round by rate; of two in the middle the slower, because it should be a real round. */
+/**
+ * Returns the median round by rate. With an even number it takes the slower of the two in the
+ * middle, and not their mean, so that the result is that of a real round.
+ */
 function medianRound(rounds: readonly Round[]): Round {
   const sorted = rounds.toSorted((x, y) => x.bytes / x.ms - y.bytes / y.ms)
   const median = sorted[Math.floor((sorted.length - 1) / 2)]
@@ -237,7 +307,7 @@ function medianRound(rounds: readonly Round[]): Round {
   return median
 }
 
-/** In MiB/s. */
+/** Returns the rate in MiB/s. */
 function rateOf({ bytes, ms }: { readonly bytes: number; readonly ms: number }): number {
   return roundedRate(bytes / 2 ** 20 / (ms / 1000))
 }

@@ -1,3 +1,8 @@
+/**
+ * Runs the benchmarks `write`, `read`, `verify` and `open`. Each mode, which is one combination of
+ * settings, gets a subject that does its timed rounds (operations/bench/write.ts,
+ * operations/bench/read.ts or operations/bench/open.ts). operations/bench/result.ts has the types.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { BenchFolder } from './folder.ts'
 import { LatencyHistogram } from './latency.ts'
@@ -28,20 +33,31 @@ export {
 } from './result.ts'
 
 const DEFAULT_ROUNDS = 5
-/** A mode that took this long has enough rounds, unless their number was given. */
+/**
+ * A mode gets no more rounds once its rounds have taken this long together, unless their number was
+ * given.
+ */
 const ENOUGH_MS = 10_000
 
 export interface RunOptions {
-  /** Absent or empty, and keeps what was written; by default a temporary directory, removed afterwards. */
+  /**
+   * The directory to write to, which must be absent or empty, and whose files stay. The default is
+   * a temporary directory, which is removed afterwards.
+   */
   readonly dir?: string | undefined
   readonly watch: BenchWatch
-  /** How many times each mode is measured; by default 5, fewer if that takes longer than 10 s. */
+  /**
+   * The number of times that each mode is measured. The default is 5, or fewer if they take longer
+   * than 10 s.
+   */
   readonly rounds?: number | undefined
 }
 
 /**
- * Measures the modes in turn, round by round (A B A B …), so that other load of the machine affects all of them;
- * returns the median round of each. Throws InvalidArgumentError for a directory or a mode that will not do, and what the engine throws.
+ * Measures the modes, and returns the result of each. The modes take turns round by round (A B A B
+ * …), so that other load on the machine affects all of them alike.
+ *
+ * Throws InvalidArgumentError for an unusable directory or mode, and any error of the engine.
  */
 export async function runBenches(
   modes: readonly BenchMode[],
@@ -80,7 +96,9 @@ export async function runBenches(
   }
 }
 
-/** What `--json` prints: the result, or a list for several modes. */
+/**
+ * Returns the value that `--json` prints: the result itself for one mode, and the list for several.
+ */
 export function oneOrAll<T>(results: readonly T[]): T | readonly T[] {
   const [only, ...more] = results
   return only !== undefined && more.length === 0 ? only : results

@@ -1,3 +1,8 @@
+/**
+ * The timed loops and the setup that the benchmarks share. `repeat` runs a step that appends one
+ * batch, and `walk` drives a pass that reads one batch at a time. A mode is one combination of
+ * settings to measure (operations/bench/result.ts).
+ */
 import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { BenchFolder } from './folder.ts'
 import { Replay } from './replay.ts'
@@ -5,20 +10,30 @@ import { Tally, type BenchMode, type BenchWatch } from './result.ts'
 import { BenchWorkload, type Workload } from './workload.ts'
 
 const MAX_WARM_UP_BYTES = 64 * 1024 * 1024
-/** A round at a low rate is too small to warm up the compiler with a quarter of it. */
+/**
+ * The smallest warm-up at a fixed rate. The usual quarter of a round would be too little to warm up
+ * the JIT compiler if the rate is low.
+ */
 const MIN_PACED_WARM_UP_BYTES = 16 * 1024 * 1024
-/** Of the log, between two checks of the clock and of signals. Appends with fsync are slow, so they check more often. */
+/**
+ * The number of log bytes between two checkpoints of a loop, at which it updates the progress line,
+ * lets signals be handled and checks its time limit. Appends with fsync are slow, so the appending
+ * loop checks more often than the reading one.
+ */
 const LOOK_UP_APPENDING_BYTES = 64 * 1024
 const LOOK_UP_WALKING_BYTES = 1024 * 1024
 
-/** What a mode is measured with. */
+/** The objects that all modes of one benchmark run share. */
 export interface BenchResources {
   readonly folder: BenchFolder
   readonly workloads: BenchWorkloads
   readonly watch: BenchWatch
 }
 
-/** Workloads by what is in them, so that modes which differ by something else share the memory. */
+/**
+ * A cache of workloads (operations/bench/workload.ts) by their content. Modes that differ only in
+ * something else, such as fsync, share one workload and its memory.
+ */
 export class BenchWorkloads {
   readonly #made = new Map<string, Workload>()
 
@@ -35,7 +50,7 @@ export class BenchWorkloads {
     return workload
   }
 
-  /** Releases the memory of one that is no longer needed. */
+  /** Drops the workload of a mode that no longer needs it, to free its memory. */
   forget(mode: BenchMode): void {
     this.#made.delete(keyOf(mode))
   }
@@ -55,13 +70,19 @@ function keyOf(mode: BenchMode): string {
   ])
 }
 
-/** How much is processed first and not counted. */
+/**
+ * Returns the number of bytes that are processed as an untimed warm-up. That is a quarter of a
+ * round, and at most 64 MiB.
+ */
 export function warmUpBytes({ size, throughput }: BenchMode): number {
   const least = throughput === undefined ? 0 : MIN_PACED_WARM_UP_BYTES
   return Math.min(MAX_WARM_UP_BYTES, Math.max(least, Math.ceil(size / 4)))
 }
 
-/** `segment.bytes` is Kafka's default unless the mode sets it; batches may have any size. */
+/**
+ * Returns the topic configs of a benchmark's log. `segment.bytes` is Kafka's default unless the
+ * mode sets it, and batches may have any size.
+ */
 export function logConfigOf({ segmentSize }: BenchMode): Record<string, string> {
   return {
     'max.message.bytes': '2147483647',
@@ -69,7 +90,10 @@ export function logConfigOf({ segmentSize }: BenchMode): Record<string, string> 
   }
 }
 
-/** Does `step` until `bytes` are done, or `records` if they are given, or until `maxMs` are over. */
+/**
+ * Calls `step` until `bytes` are done, or `records` if that is given, or until `maxMs` have passed.
+ * Each step must add its batch to the tally. Returns the tally and the elapsed milliseconds.
+ */
 export async function repeat(
   step: (tally: Tally) => Promise<void> | void,
   options: {
@@ -90,7 +114,8 @@ export async function repeat(
     while (records === undefined ? doneBytes < bytes : tally.records < records) {
       const waiting = step(tally)
       if (waiting !== undefined) await waiting
-      // A payload can compress so well that the log would hardly grow.
+      // The payload's size before compression counts too, because it can compress so well that the
+      // log would hardly grow.
       doneBytes = Math.max(tally.bytes, tally.payloadBytes)
       if (doneBytes < lookUpAt && maxMs === Infinity && waiting === undefined) continue
       lookUpAt = doneBytes + LOOK_UP_APPENDING_BYTES
@@ -106,13 +131,16 @@ export async function repeat(
   }
 }
 
-/** What a pass did with one batch. */
+/** The size and the number of records of one batch that a pass has read. */
 export interface Step {
   bytes: number
   records: number
 }
 
-/** Takes batches until `bytes` are done or none is left; returns the milliseconds. */
+/**
+ * Takes batches from `steps` until about `bytes` are done or none is left, and adds each to the
+ * tally with its duration. Returns the elapsed milliseconds.
+ */
 export async function walk(
   steps: Generator<Step, void, void>,
   tally: Tally,
@@ -143,7 +171,10 @@ export async function walk(
   }
 }
 
-/** Writes a partition of ready batches and closes it; returns what is in it. */
+/**
+ * Writes a partition of the mode's size from pre-encoded batches, and closes it. The benchmarks
+ * that read or open a log use it as their setup. Returns the totals of what it wrote.
+ */
 export async function writePartition(
   partition: string,
   mode: BenchMode,

@@ -3,15 +3,19 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { linuxCalls, POLLIN, pollOne, type LinuxCalls } from '../../base/platform/linux.ts'
 
 /**
- * The other end of `bench stream`, in a separate process, so that its time is not the sender's. Arguments: `discard` or
- * `copy`, and a path for a unix socket or nothing for a TCP port. Prints its address, and ends when stdin does.
+ * The program that receives the bytes of `bench stream` (operations/bench/stream.ts). It runs in a
+ * separate process, so that its CPU time does not count as the sender's. It prints its port or
+ * path, and ends when its stdin does.
  *
- *   discard  the kernel drops the bytes (MSG_TRUNC): TCP on Linux alone; elsewhere as copy
- *   copy     into one buffer, which is used again
+ * The first argument is the mode. The second is the path of a unix socket, or absent for a TCP
+ * port.
+ *
+ *    discard  the kernel drops the bytes (MSG_TRUNC); only for TCP on Linux, and otherwise like copy
+ *    copy     the bytes are copied into the process, and ignored
  */
 const [mode = 'copy', path] = process.argv.slice(2)
 const READ_BYTES = 1024 * 1024
-/** recv(2) of TCP takes the bytes off the queue without copying them. */
+/** With this flag, recv(2) on a TCP socket takes the bytes off the queue without copying them. */
 const MSG_TRUNC = 0x20
 
 const server = createServer({ pauseOnConnect: true }, (socket) => {
@@ -23,7 +27,10 @@ const server = createServer({ pauseOnConnect: true }, (socket) => {
   socket.on('error', () => undefined)
 })
 
-/** Takes everything from a socket without looking at it; ends when the sender has. */
+/**
+ * Discards everything that arrives on a socket. It blocks until the sender has closed the
+ * connection.
+ */
 function drop(socket: Socket, calls: LinuxCalls): void {
   const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } }
   const buffer = zeroedBuffer(READ_BYTES)

@@ -1,3 +1,8 @@
+/**
+ * Implements `bench stream`, which measures how fast a log's bytes are sent to a socket. It writes
+ * a log, and sends it to a reader in another process (operations/bench/stream-reader.ts). A mode is
+ * one combination of settings, and a round sends the whole log once.
+ */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createReadStream, rmSync } from 'node:fs'
@@ -22,14 +27,20 @@ import {
 } from './result.ts'
 import { BenchWorkloads, writePartition } from './step.ts'
 
-/** `pipe` is Node's `createReadStream().pipe()`, to compare with. */
+/**
+ * The ways to send. `sendfile` and `copy` are those of the `stream` command, and `pipe` is Node's
+ * `createReadStream().pipe()`, for comparison.
+ */
 export const STREAM_METHODS = ['sendfile', 'copy', 'pipe'] as const
 export const STREAM_SOCKETS = ['tcp', 'unix'] as const
-/** What the reader, a separate process, does: `discard` lets the kernel drop the bytes if it can. */
+/**
+ * The ways in which the reader process takes the bytes. `discard` lets the kernel drop them where
+ * it can.
+ */
 export const STREAM_READERS = ['discard', 'copy'] as const
 
 export interface StreamMode {
-  /** Bytes of log that a round sends. */
+  /** The number of log bytes that a round sends. */
   readonly size: number
   readonly recordSize: number
   readonly recordsPerBatch: number
@@ -39,27 +50,34 @@ export interface StreamMode {
   readonly reader: (typeof STREAM_READERS)[number]
 }
 
-/** What `bench stream --json` prints: as other benchmarks, and what sending costs. */
+/**
+ * The result that `bench stream --json` prints. It has the fields of the other benchmarks, and the
+ * cost of sending.
+ */
 export interface StreamBenchResult extends Omit<BenchResult, 'bench' | 'config'> {
   readonly bench: 'stream'
-  /** Of this process, all its threads, over all rounds. */
+  /** The CPU time of all threads of the sending process for each GiB, over all rounds. */
   readonly cpuSecondsPerGib: number
-  /** The longest that the event loop was held up in a round with stalled readers connected, 1 ms of sampling included. */
+  /**
+   * The longest delay of the event loop in an extra round, during which other transfers were
+   * blocked on readers that read nothing. It includes the sampling interval of 1 ms.
+   */
   readonly eventLoopDelayMs: number
   readonly config: Omit<BenchConfig, keyof StreamMode> &
     StreamMode & { readonly stalledReaders: number }
 }
 
 const STALLED_READERS = 8
-/** What one transfer sends; `latencyMs` is its time. */
+/** The size of one transfer. `latencyMs` is the time that one transfer takes. */
 const TRANSFER_BYTES = 16 * 1024 * 1024
 const DEFAULT_ROUNDS = 5
 const MIN_SAMPLED_MS = 50
 const GIB = 2 ** 30
 
 /**
- * Sends a partition that was just written over loopback, by each mode in turn, round by round. Throws InvalidArgumentError
- * for a directory or a mode that will not do, and what the engine throws.
+ * Writes a partition for each codec, and measures how fast each mode sends it over a local socket.
+ * The modes take turns round by round. Throws InvalidArgumentError for an unusable directory or
+ * mode, and any error of the engine.
  */
 export async function runStreamBenches(
   modes: readonly StreamMode[],
@@ -115,7 +133,7 @@ export async function runStreamBenches(
   }
 }
 
-/** A log to send, and what is in it. */
+/** An open log that is to be sent, with its totals and its byte ranges for each transfer. */
 class StreamLog {
   readonly slices: readonly LogSlice[]
   readonly bytes: number
@@ -156,6 +174,7 @@ function piecesOf({ file, position, length }: LogSlice): LogSlice[] {
   })
 }
 
+/** Measures one mode, with its own reader process and its own connection to it. */
 class StreamSubject {
   readonly mode: StreamMode
   readonly #log: StreamLog
@@ -193,7 +212,7 @@ class StreamSubject {
     }
   }
 
-  /** Of a round. */
+  /** The number of bytes that a round sends. */
   get bytes(): number {
     return this.#log.bytes
   }
@@ -227,7 +246,8 @@ class StreamSubject {
     const { size, recordSize, recordsPerBatch, compression, method, to, reader } = this.mode
     const sizes = { size, recordSize, recordsPerBatch, compression }
     const result = resultOf({ bench: 'read', ...sizes }, this.#rounds, this.#latency)
-    // Of all rounds, for the system counts processor time in ticks of some milliseconds.
+    // The CPU time is summed over all rounds, because the system counts it in ticks of some
+    // milliseconds.
     const cpuSeconds = this.#rounds.reduce((sum, round) => sum + round.cpuSeconds, 0)
     const bytes = this.#rounds.reduce((sum, round) => sum + round.bytes, 0)
     return {
@@ -239,7 +259,10 @@ class StreamSubject {
     }
   }
 
-  /** One more round while other transfers wait for readers that read nothing. */
+  /**
+   * Runs one more round while other transfers are blocked on readers that read nothing. Returns the
+   * longest delay of the event loop in milliseconds.
+   */
   async #delayWithStalled(): Promise<number> {
     const stalled = await StalledReaders.connect(STALLED_READERS)
     const [first] = this.#log.slices
@@ -250,13 +273,14 @@ class StreamSubject {
       const delay = monitorEventLoopDelay({ resolution: 1 })
       delay.enable()
       for (const slice of this.#log.slices) await send(this.mode, this.#socket, slice)
-      // A short round is over before the first sample.
+      // Wait a little, because a short round is over before the monitor takes its first sample.
       await sleep(MIN_SAMPLED_MS)
       delay.disable()
       return Math.round(delay.max / 1e4) / 100
     } finally {
       stalled.close()
-      // These transfers hold a segment open, and Windows may not remove its directory until they end.
+      // Wait for the blocked transfers. They keep a segment open, and Windows may not remove its
+      // directory until they end.
       await ended
     }
   }
@@ -290,7 +314,7 @@ function startReader({ to, reader }: StreamMode, path: string): ChildProcess & {
   return spawn(process.execPath, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
 }
 
-/** Connections whose other end reads nothing. */
+/** A set of loopback connections whose other ends read nothing. */
 class StalledReaders {
   readonly sockets: readonly Socket[]
   readonly #server: Server
@@ -323,7 +347,7 @@ class StalledReaders {
   }
 }
 
-/** Everything that can be measured on this machine. */
+/** Returns the methods that work on this machine. */
 export async function availableMethods(): Promise<readonly (typeof STREAM_METHODS)[number][]> {
   const can = await canSendfile()
   return STREAM_METHODS.filter((method) => can || method !== 'sendfile')

@@ -1,3 +1,8 @@
+/**
+ * Generates the record batches that the benchmarks append. A workload gives a batch in two ways: a
+ * pooled batch is encoded at the time of the call, in reused memory (`--from records`), and a ready
+ * batch was encoded beforehand (`--from batches`).
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Headers } from '../../records/input-table.ts'
@@ -5,35 +10,57 @@ import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { BatchPool, type BenchCodec } from './batch-pool.ts'
 import type { Payload } from './payload.ts'
 
-/** The batches that a benchmark appends. */
+/**
+ * An endless sequence of batches for a benchmark to append. `BenchWorkload` generates them, and
+ * operations/bench/replay.ts takes them from a log.
+ */
 export interface Workload {
   /** The number of records in the next batch. */
   readonly nextCount: number
-  /** The size of the payload in the batch that was returned last, before compression. */
+  /** The size of the payload in the most recently returned batch, before compression. */
   readonly lastPayloadBytes: number
-  /** Goes to the batch that has this record, and returns the record's index in it. After 0, the ready batches begin again too. */
+  /**
+   * Moves to the batch that contains the record with this index, and returns the record's index
+   * within that batch. `seekBatchOf(0)` also restarts the ready batches.
+   */
   seekBatchOf(record: number): number
-  /** Does the part of the next {@link pooledBatch} that a producer would not have to do. */
+  /**
+   * Prepares the records for the next {@link pooledBatch}. A producer would not have to do this
+   * work, so the caller leaves it out of the measured time.
+   */
   decodeNext?(): unknown
-  /** Encodes and compresses the next batch, or its first records. The result is valid until the next call. */
+  /**
+   * Encodes and compresses the next batch, or only its first `count` records. The result is valid
+   * until the next call.
+   */
   pooledBatch(timestamp: bigint, count?: number): Buffer
-  /** The next batch, which was encoded beforehand. */
+  /** Returns the next batch, which was encoded beforehand. */
   readyBatch(): Buffer
 }
 
 export interface WorkloadOptions extends BenchCodec {
-  /** Bytes of a record's value. */
+  /** The size of each record's value in bytes. */
   readonly recordSize: number
-  /** These values are taken in order, in place of generated ones. `recordSize` is their mean size. */
+  /**
+   * The user's values, which are taken in order in place of generated ones. `recordSize` is then
+   * their mean size.
+   */
   readonly payload?: Payload | undefined
   readonly recordsPerBatch: number
-  /** So many keys take turns. By default there is none, as with Kafka's own producer benchmark. */
+  /**
+   * The number of different keys, which the records get in turn. By default they have no key, as in
+   * Kafka's own producer benchmark.
+   */
   readonly keys?: number | undefined
   readonly headers?: Headers | undefined
-  /** Timestamp of the ready batches, in milliseconds. */
+  /** The timestamp of the ready batches, in milliseconds. */
   readonly now: bigint
 }
 
+/**
+ * A ready batch, with a copy of its original header. An append changes the header in place, so it
+ * is restored before each use.
+ */
 interface Template {
   readonly batch: Buffer
   readonly header: Buffer
@@ -41,11 +68,18 @@ interface Template {
 }
 
 const MAX_BATCH_BYTES = 256 * 1024 * 1024
+/**
+ * The generated values, and the ready batches, each take up to this size and number at most
+ * `MAX_POOLED`.
+ */
 const POOL_BYTES = 8 * 1024 * 1024
 const MAX_POOLED = 512
-/** Ready batches stay in memory, so they have only as many keys as fit in this size. */
+/**
+ * The most memory for ready batches with keys. They all stay in memory, so they have only as many
+ * of the keys as fit in this size.
+ */
 const MAX_KEYED_BYTES = 128 * 1024 * 1024
-/** An estimate of the memory that a ready batch takes beside its records. */
+/** An estimate of the memory that a ready batch takes besides its records. */
 const TEMPLATE_BYTES = 400
 const KEY_PREFIX = 'key-'
 const DIGIT_ZERO = 0x30
@@ -55,12 +89,13 @@ const WORDS =
   )
 
 /**
- * The batches of a benchmark. Generated values are always the same words and digits, which the codecs shrink to about a
- * third. They and the ready batches come from a pool that does not fit the processor's nearer caches, so that no run
- * measures one hot batch.
+ * A workload of generated records, or of the values of a payload file. Generated values are the
+ * same words and digits in every run, which the codecs shrink to about a third. The values and the
+ * ready batches are taken in turn from a set that does not fit the processor's nearer caches, so
+ * that no benchmark measures one hot batch.
  */
 export class BenchWorkload implements Workload {
-  /** Only the values count. */
+  /** In this workload the payload consists of the values alone, without keys and headers. */
   lastPayloadBytes = 0
   readonly #options: WorkloadOptions
   readonly #values: readonly Buffer[]
@@ -69,7 +104,7 @@ export class BenchWorkload implements Workload {
   #templates: readonly Template[] | undefined
   #next = 0
 
-  /** Throws InvalidArgumentError for a batch of more than 256 MiB. */
+  /** Throws InvalidArgumentError if a batch would have more than 256 MiB. */
   constructor(options: WorkloadOptions) {
     const batchBytes = dataBytesOf(options) * options.recordsPerBatch
     if (batchBytes > MAX_BATCH_BYTES) {
@@ -98,7 +133,7 @@ export class BenchWorkload implements Workload {
     return rest
   }
 
-  /** The next batch, encoded (and compressed) now from the next records. The caller may keep it. */
+  /** Like {@link pooledBatch}, but returns a copy that the caller may keep. */
   encodeBatch(timestamp: bigint): Buffer {
     return Buffer.from(this.pooledBatch(timestamp))
   }
@@ -118,7 +153,10 @@ export class BenchWorkload implements Workload {
     return this.#pool.finish(builder)
   }
 
-  /** All keys are written into one buffer, so that their number costs no memory. */
+  /**
+   * Returns the key with this number, such as `key-007`. Every key is written into the same buffer,
+   * so that many keys cost no memory, and is valid until the next call.
+   */
   #keyOf(number: number): Buffer {
     const key = this.#key
     for (let at = key.length - 1, rest = number; at >= KEY_PREFIX.length; at--) {
@@ -128,7 +166,10 @@ export class BenchWorkload implements Workload {
     return key
   }
 
-  /** The next ready batch. Its header is as built: what the last append wrote into it is undone. */
+  /**
+   * Returns the next ready batch, after undoing what its previous append has written into its
+   * header.
+   */
   readyBatch(): Buffer {
     const templates = (this.#templates ??= this.#makeTemplates())
     const template = templates[this.#next++ % templates.length]
@@ -153,7 +194,7 @@ export class BenchWorkload implements Workload {
   }
 }
 
-/** After so many records, the values of a workload repeat. */
+/** Returns the number of records after which the values of a workload repeat. */
 export function valueCountOf({
   payload,
   recordSize,
@@ -163,19 +204,22 @@ export function valueCountOf({
 
 type RecordShape = Pick<WorkloadOptions, 'recordSize' | 'recordsPerBatch' | 'keys' | 'headers'>
 
-/** So many of the keys occur in the ready batches. */
+/** Returns how many of the different keys occur in the ready batches, whose memory is limited. */
 export function readyKeyCountOf(shape: RecordShape): number {
   const { keys = 0, recordsPerBatch } = shape
   const batchBytes = TEMPLATE_BYTES + recordsPerBatch * dataBytesOf(shape)
   return Math.min(keys, Math.ceil(MAX_KEYED_BYTES / batchBytes) * recordsPerBatch)
 }
 
-/** The size of a record's key, value and headers. */
+/** Returns the total size of one record's key, value and headers. */
 export function dataBytesOf({ recordSize, keys, headers }: RecordShape): number {
   return keyBytesOf(keys) + recordSize + headerBytesOf(headers)
 }
 
-/** All keys have as many digits as the last one. */
+/**
+ * Returns the size of each key if there are `keys` different ones. All keys are padded to the
+ * digits of the last one.
+ */
 export function keyBytesOf(keys: number | undefined): number {
   return keys === undefined ? 0 : `${KEY_PREFIX}${keys - 1}`.length
 }
@@ -198,7 +242,10 @@ function textOf(bytes: number, random: () => number): Buffer {
   return value
 }
 
-/** Numbers from 0 up to but excluding 1, the same for the same seed (mulberry32). */
+/**
+ * Returns a generator of pseudo-random numbers from 0 up to but excluding 1 (mulberry32). The same
+ * seed gives the same numbers.
+ */
 export function randomNumbers(seed: number): () => number {
   let state = seed
   return () => {

@@ -1,3 +1,9 @@
+/**
+ * Implements `bench write`. A mode is one combination of settings, and a round is one timed
+ * repetition (operations/bench/result.ts). In each round, `WriteSubject` opens new logs, warms up,
+ * and then times a loop of `appendStep`, which takes one batch from the workload
+ * (operations/bench/workload.ts) and passes it to `Log.appendAsLeader`.
+ */
 import assert from 'node:assert/strict'
 import { Log, permitWithoutCuts } from '../../storage/index.ts'
 import type { LatencyHistogram } from './latency.ts'
@@ -10,8 +16,9 @@ import { dataBytesOf, type Workload } from './workload.ts'
 const MAX_WARM_UP_MS = 1000
 
 /**
- * Appending as a leader does, with every check. Each round has new partitions, so that no mode writes while the disk
- * still takes in what another one left, and the space of one round is enough.
+ * Measures appends for one mode, with every check that a leader makes. Each round writes new
+ * partitions. A temporary round's files are removed at its end, so that no mode writes while the
+ * disk is still busy with the data of another, and the disk needs space for only one round.
  */
 export class WriteSubject implements BenchSubject {
   readonly mode: BenchMode
@@ -44,7 +51,7 @@ export class WriteSubject implements BenchSubject {
     try {
       folder.renew(this.#partitions, this.#bytesOfRound)
       const warmUpBytes = await this.#openAndWarmUp(logs, text)
-      // The first fsync that counts must not write what the warm-up left in the page cache.
+      // Sync the warm-up now, so that the first measured fsync does not have to write it.
       if (mode.fsync !== 'never') await this.#flush(logs)
       const measured = { text: `Writing, ${text}`, watch, bytes: mode.size, records: mode.records }
       const step = paced(appendStep(mode, this.#workload, logs, mode.records), mode, this.#workload)
@@ -62,7 +69,8 @@ export class WriteSubject implements BenchSubject {
       }
     } finally {
       for (const log of logs) {
-        // A temporary one is never read again, and closing it would flush it.
+        // A temporary or failed log is abandoned, because it is never read again and closing would
+        // sync it.
         if (folder.isTemporary || !isDone) log.abandon()
         else log.close()
       }
@@ -74,7 +82,10 @@ export class WriteSubject implements BenchSubject {
     this.#partitions = []
   }
 
-  /** Adds each log to `logs`, which the caller closes even after a failure. Returns the bytes that were written. */
+  /**
+   * Opens the partitions, and writes the untimed warm-up. Each log is added to `logs`, which the
+   * caller closes even after a failure. Returns the number of bytes that were written.
+   */
   async #openAndWarmUp(logs: Log[], text: string): Promise<number> {
     const { mode } = this
     const { watch } = this.#resources
@@ -82,7 +93,8 @@ export class WriteSubject implements BenchSubject {
     const tally = new Tally()
     for (const partition of this.#partitions) {
       logs.push(Log.load(partition, { config: logConfigOf(mode), permit: permitWithoutCuts() }))
-      // The first append to a log syncs its leader epoch, so each log gets a batch, however short the warm-up is.
+      // The first append to a log syncs its leader epoch checkpoint, so every log gets one batch,
+      // however short the warm-up is.
       step(tally)
       await watch.yieldToEventLoop()
     }
@@ -92,7 +104,7 @@ export class WriteSubject implements BenchSubject {
     return tally.bytes
   }
 
-  /** Returns the milliseconds that it took. */
+  /** Syncs all logs, and returns the milliseconds that this took. */
   async #flush(logs: readonly Log[]): Promise<number> {
     const startedAt = performance.now()
     for (const log of logs) {
@@ -102,6 +114,7 @@ export class WriteSubject implements BenchSubject {
     return performance.now() - startedAt
   }
 
+  /** The disk space that a round needs, including its warm-up. */
   get #bytesOfRound(): number {
     const { size, partitions = 1, recordsPerBatch } = this.mode
     return (
@@ -110,12 +123,17 @@ export class WriteSubject implements BenchSubject {
   }
 }
 
-/** Appends one batch, and counts its latency from `dueAt`, which is now by default. */
+/**
+ * Appends one batch, and adds it to the tally. Its latency counts from `dueAt`, which defaults to
+ * the time of the call.
+ */
 type AppendStep = (tally: Tally, dueAt?: number) => void
 
 /**
- * The logs take turns. The values begin with the first, so that all rounds and modes write the same records.
- * @param records the last batch is smaller if that makes exactly this many
+ * Returns the step that appends the workload's next batch to the next of the logs, which take
+ * turns. The workload is rewound first, so that all rounds and modes write the same records.
+ * @param records the exact number of records to write, if it is limited. The last batch is made
+ * smaller if necessary.
  */
 function appendStep(
   mode: BenchMode,
@@ -125,6 +143,8 @@ function appendStep(
 ): AppendStep {
   const { from = 'records', fsync = 'never' } = mode
   const hasPayload = (mode.payload ?? mode.sample) !== undefined
+  // Encode that smaller last batch in advance, because `--from batches` has no ready batch of its
+  // size.
   const rest = records === Infinity ? 0 : workload.seekBatchOf(records)
   const readyRest =
     rest > 0 ? Buffer.from(workload.pooledBatch(BigInt(Date.now()), rest)) : undefined
@@ -148,13 +168,17 @@ function appendStep(
       tally.payloadBytes += last === undefined ? workload.lastPayloadBytes : restPayloadBytes
     if (from === 'records' && workload.decodeNext !== undefined) {
       workload.decodeNext()
-      // At a fixed rate, this time only shortens the wait for the next batch.
+      // Decoding the replayed records is left out of the round's time. At a fixed rate nothing is
+      // subtracted, because that work only shortens the wait for the next batch.
       if (mode.throughput === undefined) tally.unmeasuredMs += performance.now() - doneAt
     }
   }
 }
 
-/** At a fixed rate, a batch waits until its last record is due. */
+/**
+ * Wraps a step so that, at a fixed rate, each batch waits until its last record is due. Without a
+ * rate it returns the step unchanged.
+ */
 function paced(
   step: AppendStep,
   { throughput, records = Infinity }: BenchMode,
