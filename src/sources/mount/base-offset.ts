@@ -1,4 +1,7 @@
-/** Finds the base offset of a segment whose files were renamed. */
+/**
+ * Infers the base offset of a segment whose files were renamed, from its name, its first batches
+ * and its indexes.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -12,22 +15,32 @@ import {
 import { entriesIn, walkFromAnyOffset } from '../locate/file-kind.ts'
 
 const SAMPLED_ENTRIES = 16
-/** No checksum covers a batch's base offset, so the first batch is not believed by itself. */
+/**
+ * The number of batches that are compared. No checksum covers a batch's base offset, so the first
+ * batch alone is not trusted.
+ */
 const SAMPLED_BATCHES = 2
 
+/** An inferred base offset, and the evidence from which it was taken. */
 export interface BaseOffset {
   readonly offset: bigint
   readonly from: 'name' | 'batch' | 'index'
 }
 
-/** What there is of a segment. Of the indexes the first bytes are enough. */
+/**
+ * The available files of a segment. Each is undefined if it is absent, and the first bytes of an
+ * index are enough.
+ */
 export interface SegmentParts {
   readonly log: OpenFile | undefined
   readonly offsetIndex: Buffer | undefined
   readonly timeIndex: Buffer | undefined
 }
 
-/** The number in a name, if Kafka has written it there or would read it as an offset. */
+/**
+ * Returns the offset in a file name: a number of 20 digits anywhere in it, or a number that Kafka
+ * would parse as the offset. Returns undefined if there is none.
+ */
 export function offsetInName(name: string): bigint | undefined {
   const digits = /(?<!\d)\d{20}(?!\d)/.exec(name)?.[0]
   const offset = digits === undefined ? offsetOfFileName(name) : BigInt(digits)
@@ -35,8 +48,10 @@ export function offsetInName(name: string): bigint | undefined {
 }
 
 /**
- * The number in the name counts, unless the files show that it is something else, such as a year.
- * Otherwise the first batch tells. Compaction may have removed earlier ones, which an index shows.
+ * Infers a segment's base offset, or returns undefined if there is neither a number in the name nor
+ * a batch. The number in the name wins, unless the files show that it is something else, such as a
+ * year. Otherwise the first batch decides, unless an index shows a lower base because compaction
+ * has removed earlier batches.
  */
 export function findBaseOffset(name: string, parts: SegmentParts): BaseOffset | undefined {
   const named = offsetInName(name)
@@ -51,7 +66,8 @@ export function findBaseOffset(name: string, parts: SegmentParts): BaseOffset | 
     if (mayBeBase(named, first.baseOffset) || (isInDoubt && mayBeBase(named, second.baseOffset)))
       return byName
   }
-  // An entry for an append of several batches implies too low a base, so the highest one counts.
+  // An index entry for an append of several batches implies too low a base, so the highest implied
+  // base is used.
   const [best = offset, next = best] = implied.sort((a, b) => Number(b - a))
   return best < offset && next === best
     ? { offset: best, from: 'index' }
@@ -75,7 +91,7 @@ function firstBatches(log: OpenFile): Record<'baseOffset' | 'lastOffset', bigint
     if (event.kind === 'unreadable') continue
     const { batch, kind } = event
     const { lastOffset } = batch
-    // A legacy wrapper has its first offset inside.
+    // A compressed message of a legacy format has its first offset only inside its payload.
     const baseOffset =
       ifIntact(() => (kind === 'batch' ? walk.whole(batch) : batch).baseOffset) ?? lastOffset
     if (baseOffset >= 0n) found.push({ baseOffset, lastOffset })
@@ -83,7 +99,10 @@ function firstBatches(log: OpenFile): Record<'baseOffset' | 'lastOffset', bigint
   return found
 }
 
-/** For each of the first entries, its batch's last offset less its relative offset; -1 if it has no batch. */
+/**
+ * Returns the base offset that each of the first index entries implies: the last offset of its
+ * batch minus its relative offset. An entry that points at no batch gives -1.
+ */
 function impliedBases({ log, offsetIndex, timeIndex }: SegmentParts): bigint[] {
   if (log === undefined) return []
   const sample = (index: Buffer | undefined, entryBytes: number): Buffer[] =>
@@ -91,7 +110,8 @@ function impliedBases({ log, offsetIndex, timeIndex }: SegmentParts): bigint[] {
       ? []
       : entriesIn(index.subarray(0, SAMPLED_ENTRIES * entryBytes), entryBytes)
   const positions = sample(offsetIndex, OFFSET_INDEX_ENTRY_BYTES)
-  // A time index may have its entries far apart, and the first one is near the start.
+  // Only the first entry of the time index is used. It is near the start of the log, whereas the
+  // others may be far apart.
   const times = sample(timeIndex, TIME_INDEX_ENTRY_BYTES).slice(0, 1)
   const bases: bigint[] = []
   using walk = walkFromAnyOffset(log, 'headers')

@@ -1,3 +1,8 @@
+/**
+ * Handles a path that names a bucket of tiered storage, or a part of one, without a broker's log
+ * directory. The remote segments of each partition are presented as an ordinary partition directory
+ * (sources/tiered/partition-view.ts).
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import {
@@ -29,27 +34,34 @@ const ALONE_NOTE =
 
 export interface AloneOptions {
   readonly context: RemoteContext
-  /** The only topics that will be read. */
+  /** The only topics that will be read, or undefined for all. */
   readonly topics: TopicSelection | undefined
-  /** See `ViewOptions`. */
+  /** See `ViewOptions` in sources/tiered/partition-view.ts. */
   readonly mayGuess: boolean
 }
 
-/** Shows the tiered storage that paths name without a log directory. A directory of a bucket becomes one of partition directories. */
+/**
+ * Recognizes the paths that name tiered storage, and registers virtual directories for them. A
+ * directory in a bucket becomes a directory of partition directories.
+ */
 export class BucketsAlone {
   readonly #stores: StoreMounts
   readonly #parents: Map<string, TieredParent>
   readonly #options: AloneOptions
   readonly #buckets = new Map<string, Bucket>()
 
-  /** @param parents receives what is to be shown */
+  /** @param parents the map, keyed by absolute path, to which the virtual directories are added */
   constructor(stores: StoreMounts, parents: Map<string, TieredParent>, options: AloneOptions) {
     this.#stores = stores
     this.#parents = parents
     this.#options = options
   }
 
-  /** Does nothing for a path that is no tiered storage. @returns the path to use in its place */
+  /**
+   * Registers the virtual directories for a path. Does nothing for a path that is not tiered
+   * storage.
+   * @returns the path to use in place of the given one
+   */
   show(path: string): string {
     const { fs } = this.#stores
     const absolute = resolve(path)
@@ -57,7 +69,8 @@ export class BucketsAlone {
     if (isFolder(fs, absolute))
       return this.#showUploads(absolute) ? path : this.#showDirectory(path)
     if (fs.exists(absolute)) return this.#showObject(path)
-    // The path goes on to a partition of a bucket, and perhaps to one of its files.
+    // The path does not exist, so it may name a virtual partition directory of a bucket, or a file
+    // in one.
     const partition = [absolute, dirname(absolute)].find((each) =>
       isLivePartitionFolder(basename(each)),
     )
@@ -89,7 +102,10 @@ export class BucketsAlone {
     this.#options.context.onNote(ALONE_NOTE)
   }
 
-  /** An expression needs all names. If a named topic is not there, they help to say so. */
+  /**
+   * Returns the names of the bucket's partitions, restricted to the named topics where possible. An
+   * expression needs all names, and so does the error for a named topic that is not there.
+   */
   #namesIn(bucket: Bucket): string[] {
     const { topics } = this.#options
     const names = topics === undefined || topics.hasExpressions ? [] : topics.names
@@ -98,7 +114,11 @@ export class BucketsAlone {
     return (isEnough ? wanted : [bucket.partitionsByName()]).flatMap((each) => [...each.keys()])
   }
 
-  /** The partition directories of Pinterest's uploader have Kafka's names, but their segments may overlap. */
+  /**
+   * Registers the partition directories of Pinterest's segment uploader, and returns whether the
+   * path is of that kind. They have Kafka's names, but need a view because their segments may
+   * overlap.
+   */
   #showUploads(path: string): boolean {
     const { fs } = this.#stores
     const isUploaded = (dir: string): boolean => fs.exists(join(dir, WATERMARK_NAME))
@@ -117,14 +137,18 @@ export class BucketsAlone {
     return true
   }
 
-  /** An object becomes a file of a partition directory that has only its segment, whether or not that is a part of the log. */
+  /**
+   * Presents a single named object as a file in a partition directory that has only its segment,
+   * whether or not that segment is part of the log. Returns the path of that file.
+   */
   #showObject(path: string): string {
     const name = parseObjectName(basename(path))
     const [[partition = '', stored = []] = []] = this.#bucketAt(
       dirname(resolve(path)),
     ).partitionsByName()
     const segment = segmentsOf(stored).find(({ id }) => id === name?.segmentId)
-    // A `.log` that was downloaded by itself may be a plain one.
+    // A `.log` object that was downloaded without its other objects may be a plain segment, and is
+    // read as one.
     if (name === undefined || segment === undefined || segment.objects.size === 1) return path
     const snapshot = snapshotFileName(segment.facts().lastOffset + 1n)
     const files = segmentFiles(segment)

@@ -1,52 +1,75 @@
+/**
+ * Builds virtual partition directories for renamed or gzipped files that together form one log, so
+ * that readers find them under Kafka's names. It also translates the virtual paths back to the real
+ * ones for messages.
+ */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import type { Mounted } from '../objects/read-only-mount.ts'
 import { type LooseFile, mountFiles } from './loose-mount.ts'
 
+/** The prefix of a virtual directory's name, which is followed by its number. */
 const MARK = 'joined!'
-/** What follows the number of a mounted directory in a text: a separator and one of Kafka's names. */
+/**
+ * Matches a separator and one of Kafka's file names, as they follow a virtual partition directory
+ * in a text.
+ */
 const KAFKA_NAME = /^[/\\](\d{20}(?:-\d+)?\.[a-z]+|[a-z]+(?:[-.][a-z]+)+)/
 
-/** The files of partition directories, by the name of each. */
+/** The files of each partition directory, keyed by the directory's name. */
 type Folders = ReadonlyMap<string, readonly LooseFile[]>
 
 interface Joined {
-  /** The real directory holds the partition directories, and is not itself the only one. */
+  /**
+   * Whether the real directory contains the partition directories, and does not itself stand for a
+   * single partition.
+   */
   readonly isParent: boolean
-  /** By partition directory and Kafka's name, the name that a file has. */
+  /**
+   * The real name of each file, keyed by the name of its partition directory and then by its Kafka
+   * name.
+   */
   readonly names: ReadonlyMap<string, ReadonlyMap<string, string>>
 }
 
 /**
- * Shows the files that are one log as a partition directory with Kafka's names. `ticket/a.gz`
- * becomes `ticket/joined!0/ticket/00000000000000000450.log`.
+ * Presents the files of one log as a partition directory with Kafka's names. For example,
+ * `ticket/a.gz` becomes `ticket/joined!0/ticket/00000000000000000450.log`.
  */
 export class JoinedDirectories {
   readonly #mounted: Map<string, Mounted>
   readonly #all: Joined[] = []
   readonly #dirs = new Set<string>()
 
-  /** @param mounted receives the directories and files */
+  /**
+   * @param mounted the map, keyed by absolute path, to which the virtual directories and files are
+   * added
+   */
   constructor(mounted: Map<string, Mounted>) {
     this.#mounted = mounted
   }
 
-  /** @returns the partition directory that stands for `dir` */
+  /**
+   * Mounts the files of one log in `dir`, and returns the path of the virtual partition directory.
+   */
   add(dir: string, files: readonly LooseFile[]): string {
     const folder = basename(resolve(dir)) || 'log'
     return this.#add(dir, new Map([[folder, files]]), false) + sep + folder
   }
 
-  /** @returns the directory of partitions that stands for `dir` */
+  /**
+   * Mounts the logs of several partitions in `dir`, and returns the path of the virtual directory
+   * that contains them.
+   */
   addParent(dir: string, folders: Folders): string {
     return this.#add(dir, folders, true)
   }
 
-  /** Whether a path is one of the partition directories, or a file in one. */
+  /** Whether a path is one of the virtual partition directories, or a file in one. */
   has(path: string): boolean {
     return this.#dirs.has(resolve(path)) || this.#dirs.has(dirname(resolve(path)))
   }
 
-  /** Puts the real paths into a text. */
+  /** Replaces the virtual paths in a text by the real ones. */
   shown(text: string): string {
     const [first = '', ...parts] = text.split(MARK)
     return parts.reduce((before, part) => {
@@ -57,7 +80,11 @@ export class JoinedDirectories {
     }, first)
   }
 
-  /** The path, from the real directory on, with which the text after a mark begins. */
+  /**
+   * Parses the virtual path at the start of the text that follows a `MARK`. Returns the real path
+   * relative to the real directory and the rest of the text, or undefined if the text is no such
+   * path.
+   */
   #pathAtStart(text: string): { readonly path: string; readonly rest: string } | undefined {
     const [number = ''] = /^\d+/.exec(text) ?? []
     const joined = number === '' ? undefined : this.#all[Number(number)]

@@ -1,3 +1,8 @@
+/**
+ * Gives random access to the bytes of standalone files, which are streams and files that lack
+ * Kafka's names (sources/mount/loose-files.ts). Streams and gzipped files are first spooled to a
+ * temporary file.
+ */
 import { createReadStream, fstatSync } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
@@ -16,17 +21,20 @@ import { isArchive } from '../objects/archive-magic.ts'
 import { Inflater } from '../objects/inflater.ts'
 import { findTerminalNote } from '../scan/terminal-copy.ts'
 
-/** What a stream or a file holds. */
+/** The contents of a stream or a file. */
 export interface Content {
-  /** Decompressed, unless it is an archive. Of a text there may be only the beginning. */
+  /**
+   * The bytes, which are decompressed unless they are an archive. A text file may be cut off after
+   * its beginning, because it will be refused.
+   */
   readonly bytes: Bytes
   /** The first bytes, decompressed. */
   readonly head: Buffer
-  /** Why decompressing has ended early. */
+  /** The error at which decompression ended early, if it did. */
   readonly damage?: CorruptObjectError | undefined
 }
 
-/** Reads streams and files, also through gzip. Close it. */
+/** Reads streams and files, and decompresses them if they are gzipped. The owner must close it. */
 export class LooseContents {
   readonly #spool = new Spool()
   readonly #runWalk: RunWalk
@@ -59,7 +67,10 @@ export class LooseContents {
     )
   }
 
-  /** The first bytes of a file, decompressed. Nothing is kept. Throws CorruptObjectError. */
+  /**
+   * Returns the first bytes of a file, decompressed, without spooling anything. Throws
+   * CorruptObjectError.
+   */
   peek(fs: FileSystem, path: string, length: number): Buffer {
     const bytes = this.bytesAt(fs, path)
     const stored = bufferOf(bytes, 0, Math.min(bytes.size, length))
@@ -68,7 +79,7 @@ export class LooseContents {
     return inflater.read(0, length)
   }
 
-  /** A file as it is stored. */
+  /** Returns the bytes of a file as they are stored, without decompressing them. */
   bytesAt(fs: FileSystem, path: string): Bytes {
     const opened = (): OpenFile => {
       if (this.#open?.path !== path) this.#closeFile()
@@ -115,10 +126,12 @@ export class LooseContents {
     const onDamage = (error: CorruptObjectError): void => void (damage = error)
     const start = this.#spool.addGzipped(name, stored, { limit: HEAD_BYTES, onDamage })
     resultOf(start.walk)
-    // Node holds the buffer of a closed decompressor until its next tick, and thousands of files may follow.
+    // Node keeps the buffer of a closed decompressor until the next turn of the event loop, and
+    // thousands of files may follow.
     await nextTurn()
     const head = headOf(start.bytes)
-    // An archive decompresses only the entries that are needed.
+    // An archive stays compressed here, because its reader decompresses only the entries that are
+    // needed.
     if (isArchive(head)) return { bytes: stored, head }
     if (start.bytes.size <= HEAD_BYTES) return { bytes: start.bytes, head, damage }
     const { bytes, walk } = this.#spool.addGzipped(name, stored, { limit: limitOf(head), onDamage })
@@ -131,7 +144,10 @@ function headOf(bytes: Bytes): Buffer {
   return bufferOf(bytes, 0, Math.min(bytes.size, HEAD_BYTES))
 }
 
-/** A text is refused anyway, and may have no end. */
+/**
+ * Returns the number of bytes after which the rest of a stream with these first bytes is left
+ * unread. Text that is not one of Kafka's files is refused anyway, and may never end.
+ */
 function limitOf(head: Buffer): number {
   if (isArchive(head) || isGzip(head)) return Infinity
   return isText(head) && findFixedName('', head) === undefined ? 0 : MAX_INT32

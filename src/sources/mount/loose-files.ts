@@ -1,3 +1,9 @@
+/**
+ * Identifies and mounts standalone files. A standalone file is a stream, such as standard input, or
+ * a file that lacks Kafka's name, such as `a.log.bak` or a gzipped segment. To mount it is to
+ * present it in a virtual partition directory under the name that Kafka would give it
+ * (sources/mount/loose-mount.ts), so that no reader needs rules for other names.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { CorruptObjectError, type KafkatsError, StorageIoError } from '../../base/errors.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
@@ -38,13 +44,19 @@ import { JoinedDirectories } from './joined-mount.ts'
 import { follow } from '../locate/resolve-path.ts'
 import { findFirstOffset } from '../locate/log-likeness.ts'
 
-/** Room for the windows of one reader, because a stream has taken memory already. */
+/**
+ * The cache size for an archive that is a standalone file. It has room for the read-ahead of only
+ * one reader, because reading a stream has already taken memory.
+ */
 const ARCHIVE_CACHE_BYTES = 32 * 1024 * 1024
 
 export interface LooseOptions {
   readonly runWalk: RunWalk
   readonly signal: AbortSignal | undefined
-  /** Takes the damage at which a stream or a gzipped file ends. What came before it can be read. */
+  /**
+   * Receives the damage at which a stream or a gzipped file ends early. The bytes before it can
+   * still be read.
+   */
   readonly onDamage: (error: CorruptObjectError) => void
   readonly onNote: (text: string) => void
 }
@@ -55,19 +67,26 @@ interface NamedContent extends Content {
 }
 
 /**
- * The one place that decides what a stream is, or a file whose name does not tell. An archive is
- * mounted like any other, and a file of Kafka's appears under Kafka's name. Close it.
+ * Decides from its contents what a standalone file is. No other code makes this decision. An
+ * archive is mounted like any other archive, and one of Kafka's files appears under Kafka's name.
+ * The owner must close this object.
  */
 export class LooseFiles {
   readonly #mounted = new Map<string, Mounted>()
   readonly directories = new LooseDirectories(this.#mounted)
   readonly joined = new JoinedDirectories(this.#mounted)
-  /** Why a file cannot be used, by its absolute path. Some commands continue with their other paths. */
+  /**
+   * The error for each file that cannot be used, keyed by its absolute path. It is stored and not
+   * thrown, because some commands continue with their other paths.
+   */
   readonly refusals = new Map<string, KafkatsError>()
   readonly #stores: StoreMounts
   readonly #options: LooseOptions
   readonly #contents: LooseContents
-  /** A stream can be read only once, however often it is named. */
+  /**
+   * The mounted path for each display path. A stream can be read only once, however often it is
+   * named.
+   */
   readonly #paths = new Map<string, string>()
   readonly #taken = new Set<string>()
 
@@ -77,7 +96,10 @@ export class LooseFiles {
     this.#contents = new LooseContents(options.runWalk, options.signal, options.onNote)
   }
 
-  /** @returns the path to use in its place */
+  /**
+   * Identifies and mounts a file, and returns the path to use in its place. For a file that cannot
+   * be used, an entry is added to {@link refusals} and its own path is returned.
+   */
   async mount(loose: LoosePath): Promise<string> {
     const { shown } = loose
     try {
@@ -91,26 +113,30 @@ export class LooseFiles {
     }
   }
 
-  /** Whether a file has been taken for one of Kafka's. */
+  /** Whether a file has been identified and mounted as one of Kafka's files. */
   has(path: string): boolean {
     return this.#taken.has(resolve(path))
   }
 
-  /** Whether a file in a directory is a log, or is only named like one. Only its beginning is read. */
+  /**
+   * Classifies a file in a directory from its first bytes: it is a `log`, is only `named` like one,
+   * or is an `other` file.
+   */
   likenessOf(path: string): 'log' | 'named' | 'other' {
     const { suffix } = splitName(basename(path))
     const file = (suffix ?? '.log') === '.log' ? this.#fileAt(path) : undefined
     if (file === undefined) return 'other'
     if (isNamedAsSegment(path)) return 'log'
     const peek = (length: number): Buffer => this.#contents.peek(this.#stores.fs, file, length)
-    // A file that cannot be read counts by its name, and mounting it then reports the failure.
+    // A file that cannot be read is judged by its name, and mounting it then reports the failure.
     const hasBatch = bestEffort(() => findFirstOffset(peek)) !== undefined
     return hasBatch ? 'log' : suffix === undefined ? 'other' : 'named'
   }
 
   /**
-   * Mounts a file that was found in a directory. Throws if one that may be a segment cannot be read.
-   * @returns the path of its log; undefined if it is no log
+   * Mounts a file that the user did not name, but that was found in a named directory. Throws if
+   * the file may be a segment and cannot be read.
+   * @returns the virtual path of the `.log` file, or undefined if the file is not a log
    */
   async mountFound(path: string): Promise<string | undefined> {
     const mounted = await this.mount({
@@ -126,7 +152,10 @@ export class LooseFiles {
     return undefined
   }
 
-  /** The files of a segment, by the path of its log. That is mounted already, or has Kafka's name. */
+  /**
+   * Returns the files of a segment, given the path of its `.log` file. That file must already be
+   * mounted, or have Kafka's name.
+   */
   filesOf(log: string): readonly LooseFile[] {
     const ordinary = (suffix: SegmentSuffix): LooseFile[] => {
       const name = splitName(basename(log)).stem + suffix
@@ -135,7 +164,10 @@ export class LooseFiles {
     return this.directories.entryAt(log)?.files ?? SEGMENT_SUFFIXES.flatMap(ordinary)
   }
 
-  /** A file with the bytes that are stored, under one of Kafka's names; none if it is absent. Throws StorageIoError. */
+  /**
+   * Returns a file with its stored bytes under the name `kafkaName`, or an empty list if it is
+   * absent. Throws StorageIoError.
+   */
   storedFile(path: string, kafkaName: string): LooseFile[] {
     const { fs } = this.#stores
     const { mtimeMs } = fs.stat(path) ?? {}
@@ -143,7 +175,7 @@ export class LooseFiles {
     return [{ kafkaName, name: basename(path), mtimeMs, bytes: this.#contents.bytesAt(fs, path) }]
   }
 
-  /** A file beside the segments, such as a snapshot, which may be gzipped. */
+  /** Reads a side file, such as a producer snapshot, and decompresses it if it is gzipped. */
   async sideFile(path: string, kafkaName: string): Promise<LooseFile> {
     const file = this.#fileAt(path)
     const { bytes, mtimeMs = 0 } =
@@ -151,7 +183,7 @@ export class LooseFiles {
     return { kafkaName, name: basename(path), bytes, mtimeMs }
   }
 
-  /** Puts the files' own paths into a text. */
+  /** Replaces the virtual paths in a text by the files' real paths. */
   shown(text: string): string {
     return this.directories.shown(this.joined.shown(text))
   }
@@ -160,7 +192,10 @@ export class LooseFiles {
     this.#contents.close()
   }
 
-  /** The regular file that a path is, or is a link to. */
+  /**
+   * Returns the absolute path of the regular file that a path is or links to, or undefined if it is
+   * no such file.
+   */
   #fileAt(path: string): string | undefined {
     const { fs } = this.#stores
     const found = ifIntact(() => follow(fs, path))
@@ -215,6 +250,10 @@ export class LooseFiles {
     return { ...(await this.#contents.read(fs, loose)), name: basename(shown), mtimeMs }
   }
 
+  /**
+   * Mounts one file of a segment together with the segment's other files that lie beside it, under
+   * the base offset that they imply.
+   */
   async #mountSegment(
     { shown, file, isFound = false }: LoosePath,
     suffix: SegmentSuffix,
@@ -238,7 +277,8 @@ export class LooseFiles {
     let log = found.get('.log')
     const numbered = named === undefined ? (log ?? own) : own
     let base = findBaseOffset(numbered.name, partsOf(log))
-    // A log that fits neither the name of an index nor its entries is another segment's.
+    // A `.log` file that matches neither the name of the index nor its entries belongs to another
+    // segment.
     if (
       log !== own &&
       named !== undefined &&
@@ -261,7 +301,10 @@ export class LooseFiles {
     return this.directories.add({ shown, files, hasOffset: base !== undefined })
   }
 
-  /** A file that was not named is left out if it cannot be read. */
+  /**
+   * Reads a file that the user did not name. If it cannot be read, a note is emitted and undefined
+   * is returned.
+   */
   async #readBeside(path: string): Promise<NamedContent | undefined> {
     try {
       return await this.#read({ shown: path, file: path })
@@ -272,7 +315,10 @@ export class LooseFiles {
     }
   }
 
-  /** The file that was renamed alike: `a.index.bak` for `a.log.bak`. Either may be gzipped. */
+  /**
+   * Finds the file with another suffix that was renamed in the same way, such as `a.index.bak` for
+   * `a.log.bak`. Either may be gzipped.
+   */
   #namesake(path: string, suffix: SegmentSuffix): string | undefined {
     const { stem, rest } = splitName(basename(path).replace(/\.gz$/, ''))
     const plain = join(dirname(path), stem + suffix + rest)
@@ -282,7 +328,11 @@ export class LooseFiles {
     )
   }
 
-  /** The log beside an index that has the same offset in its name, or else the only one that fits its entries. */
+  /**
+   * Finds the `.log` file beside an index: the one with the same offset in its name or, if the
+   * index has no offset in its name, the one that matches its entries. Returns undefined unless
+   * there is exactly one.
+   */
   #logOfIndex(path: string, suffix: SegmentSuffix, head: Buffer): string | undefined {
     const { fs } = this.#stores
     const offset = offsetInName(basename(path))
@@ -306,7 +356,10 @@ function isNamedAsSegment(path: string): boolean {
   return /^\d{20}\.log(?:\.(?:gz|zst|xz|bz2|lz4))?$/.test(basename(path))
 }
 
-/** What was assumed about a file whose name has no base offset, after its path. */
+/**
+ * Words what was assumed about a file whose name has no base offset. The text follows the file's
+ * path in a note.
+ */
 function guessText(
   suffix: SegmentSuffix,
   own: NamedContent,
@@ -322,7 +375,10 @@ function guessText(
   return `is ${suffix === '.index' ? 'an offset' : 'a time'} index whose base offset is not known, so its offsets are relative; with its log beside it they would be absolute`
 }
 
-/** A stream has no length, so only an incomplete last batch or entry shows that it was cut. */
+/**
+ * Returns an error if a stream appears to have been cut off. A stream has no known length, so only
+ * an incomplete last batch or index entry shows that.
+ */
 function findCut(file: OpenFile, suffix: Suffix): CorruptObjectError | undefined {
   if (file.size() % (ENTRY_BYTES[suffix] ?? 1) !== 0) {
     return new CorruptObjectError(

@@ -1,4 +1,8 @@
-/** Reads a directory or an archive whose segments are all gzipped or renamed, and a repair's backup with a cut segment. */
+/**
+ * Mounts a named directory or archive whose segments are all gzipped or renamed, so that it appears
+ * as an ordinary partition directory. It does the same for a repair's backup that has the removed
+ * end of a truncated segment. The single files are identified by sources/mount/loose-files.ts.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -31,17 +35,20 @@ import { isKnownName } from './loose-paths.ts'
 
 export interface FolderContext {
   readonly loose: LooseFiles
-  /** It shows what `loose` has mounted so far. */
+  /** Returns the file system with everything that has been mounted so far. */
   readonly fileSystem: () => FileSystem
-  /** A directory that holds only one other stands for that. */
+  /**
+   * Whether the directory is in an archive. There, a directory that contains only one other
+   * directory stands for that one.
+   */
   readonly isInArchive: boolean
   readonly onNote: (text: string) => void
 }
 
 /**
- * Mounts such a directory as a partition, or one with partition directories of that kind as their parent.
- * Throws NotAPartitionError if the files of a partition overlap.
- * @returns the path to use in its place; undefined for any other path
+ * Mounts a directory of renamed segments as a partition directory, or a directory of such
+ * directories as their parent. Throws NotAPartitionError if the files of a partition overlap.
+ * @returns the path to use in place of `dir`, or undefined if it is no such directory
  */
 export async function mountFolder(
   dir: string,
@@ -58,7 +65,8 @@ export async function mountFolder(
   const found = new Map<string, readonly LooseFile[]>()
   for (const name of partitions) found.set(name, await filesOfLog(join(dir, name), context))
   if ([...found.values()].some((files) => files.length > 0)) return joined.addParent(dir, found)
-  // A directory above the log directories of a cluster stands for those.
+  // A subdirectory with ordinary Kafka files rules out mounting. For example, the parent of a
+  // cluster's log directories stands for those.
   if (folders.some((name) => looseNamesIn(fs, join(dir, name)) === undefined)) return undefined
   const isWrapper = context.isInArchive && folders.length === 1
   const hasLogsBelow = folders.length > 0 && holdsLogsBelow(fs, dir)
@@ -67,22 +75,29 @@ export async function mountFolder(
   return isWrapper ? mountFolder(`${dir}/${folders[0]}`, context) : undefined
 }
 
-/** The files of a repair's backup under their original names, so that the end of a cut segment is read like the whole ones. */
+/**
+ * Returns the files of a repair's backup under their original names, so that the end of a truncated
+ * segment is read like a whole segment.
+ */
 function filesOfBackup(dir: string, { loose, fileSystem }: FolderContext): readonly LooseFile[] {
   const fs = fileSystem()
   const names = new Set(fs.list(dir).filter((name) => !isFolder(fs, join(dir, name))))
   return [...names].flatMap((name) => {
     const kafkaName = originalNameOf(name)
     const { stem, suffix } = splitName(kafkaName)
-    // The indexes of a cut segment describe its whole file, and not its end alone.
+    // The indexes of a truncated segment describe the whole file, and do not match its end alone.
     const isStale = (suffix === '.index' || suffix === '.timeindex') && !names.has(`${stem}.log`)
     return isStale ? [] : loose.storedFile(join(dir, name), kafkaName)
   })
 }
 
-/** Undefined where files count only by their names: beside an ordinary segment, and wherever a broker or a repair goes by them. */
+/**
+ * Returns the entries of a directory that may be identified by their contents. Returns undefined
+ * where only names may count: beside an ordinary segment, and in any directory in which a broker or
+ * a repair goes by the names.
+ */
 function looseNamesIn(fs: FileSystem, dir: string): readonly string[] | undefined {
-  // Whoever resolves the path reports that it cannot be read.
+  // A directory that cannot be read is reported later, when the path is resolved.
   return bestEffort(() => {
     if (!isFolder(fs, dir) || isDataRoot(fs, dir) || isRepairBackup({ fs, dir })) return undefined
     if (isLivePartitionFolder(basename(resolve(dir))) && dataRootOf(fs, dir) !== undefined)
@@ -95,7 +110,10 @@ function looseNamesIn(fs: FileSystem, dir: string): readonly string[] | undefine
   })
 }
 
-/** None if the directory has no segment. */
+/**
+ * Identifies the files of a directory, and returns those that form its log. Returns none if the
+ * directory has no segment.
+ */
 async function filesOfLog(dir: string, context: FolderContext): Promise<readonly LooseFile[]> {
   const { loose, onNote } = context
   const fs = context.fileSystem()
@@ -107,7 +125,8 @@ async function filesOfLog(dir: string, context: FolderContext): Promise<readonly
   for (const [path, kind] of kinds) {
     if (kind === 'other') continue
     const log = await loose.mountFound(path)
-    // An archive is a directory from now on, and is noted like any that is passed over.
+    // A mounted archive appears as a directory, and is later reported like any other skipped
+    // directory.
     if (log === undefined && !isFolder(context.fileSystem(), path)) leftOut.push(path)
     else if (log !== undefined) {
       const partition = partitionPath(context.fileSystem(), resolve(dirname(log)), dirname(log))

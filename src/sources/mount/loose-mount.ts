@@ -1,49 +1,69 @@
+/**
+ * The virtual directories in which standalone files appear. A standalone file is a stream or a file
+ * that lacks Kafka's name (sources/mount/loose-files.ts).
+ */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { type FileSystem, parsePartitionFolder } from '../../storage/index.ts'
 import type { Bytes } from '../objects/bytes.ts'
 import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
 
-/** A renamed file, or one that belongs to the same segment. */
+/** A standalone file, or another file of the same segment. */
 export interface LooseFile {
-  /** The name that Kafka would give it. */
+  /** The name that Kafka would give the file. */
   readonly kafkaName: string
-  /** The name that it has. */
+  /** The file's real name. */
   readonly name: string
-  /** Undefined if it is absent. */
+  /** The contents, or undefined if the file is absent. */
   readonly bytes: Bytes | undefined
   readonly mtimeMs: number
 }
 
-/** What stands for a file that the user named. */
+/** The contents of the virtual directory that stands for one file which the user named. */
 export interface LooseEntry {
   readonly shown: string
-  /** That file comes first. */
+  /** The files of the segment, with the named file first. */
   readonly files: readonly [LooseFile, ...LooseFile[]]
-  /** False if the offset in Kafka's names is only a placeholder. */
+  /**
+   * Whether the real offset is known. If false, the offset in the Kafka names is only a
+   * placeholder.
+   */
   readonly hasOffset: boolean
 }
 
-/** Keeps the directory apart from the file, which other paths of the command may still list. */
+/**
+ * The suffix of a virtual directory's name. It keeps the directory apart from the real file, which
+ * other paths of the command may still list.
+ */
 const MARK = '!'
 
 /**
- * Gives each renamed file a partition directory of its own, in which it has Kafka's name, so that
- * no reader needs rules for other names. `orders-0/a.bak` becomes
- * `orders-0/a.bak!/orders-0/00000000000000000450.log`. Nothing else is in there that could prove a loss.
+ * Gives each standalone file a virtual partition directory of its own, in which it has Kafka's
+ * name, so that no reader needs rules for other names. For example, `orders-0/a.bak` becomes
+ * `orders-0/a.bak!/orders-0/00000000000000000450.log`. The directory has no other files that could
+ * suggest lost records.
  */
 export class LooseDirectories {
   readonly #mounted: Map<string, Mounted>
-  /** By the absolute path of the partition directory. */
+  /** The entries, keyed by the absolute path of their virtual partition directory. */
   readonly #entries = new Map<string, LooseEntry>()
-  /** By the name of the file: how every spelling of its directory ends, and what is in there. */
+  /**
+   * An index for translating paths back, keyed by a file's real name. `inner` is the ending that
+   * every spelling of its virtual directory has.
+   */
   readonly #byName = new Map<
     string,
     { readonly inner: string; readonly files: LooseEntry['files'] }[]
   >()
-  /** A text does not show where a name begins, and thousands of files have only a few lengths. */
+  /**
+   * The distinct lengths of the real names. A text does not show where a name begins, so each
+   * length is tried, and even thousands of files have only a few.
+   */
   readonly #nameLengths = new Set<number>()
 
-  /** @param mounted receives the directories and files */
+  /**
+   * @param mounted the map, keyed by absolute path, to which the virtual directories and files are
+   * added
+   */
   constructor(mounted: Map<string, Mounted>) {
     this.#mounted = mounted
   }
@@ -52,7 +72,10 @@ export class LooseDirectories {
     return this.#mounted.size === 0
   }
 
-  /** @returns the path to use in the place of the file's */
+  /**
+   * Creates the virtual directory for an entry, and returns the path to use in place of the named
+   * file's.
+   */
   add(entry: LooseEntry): string {
     const { shown, files } = entry
     const parent = basename(dirname(resolve(shown)))
@@ -69,13 +92,19 @@ export class LooseDirectories {
     return [shown + MARK, folder, files[0].kafkaName].join(sep)
   }
 
-  /** The entry of one of the partition directories, or of a file in it. */
+  /**
+   * Returns the entry of a virtual partition directory or of a file in it, or undefined for any
+   * other path.
+   */
   entryAt(path: string): LooseEntry | undefined {
     const absolute = resolve(path)
     return this.#entries.get(absolute) ?? this.#entries.get(dirname(absolute))
   }
 
-  /** Puts the files' own paths into a text. Those cannot be opened in the place of these. */
+  /**
+   * Replaces the virtual paths in a text by the files' real paths. The result is only for messages,
+   * because the real paths cannot be opened in place of the virtual ones.
+   */
   shown(text: string): string {
     const entries = text
       .split(MARK + sep)
@@ -93,12 +122,13 @@ export class LooseDirectories {
     return shown
   }
 
+  /** Returns a file system that adds the virtual directories to `below`. */
   over(below: FileSystem): FileSystem {
     return this.isEmpty ? below : new LooseMount(below, this.#mounted)
   }
 }
 
-/** Adds a directory in which the files have Kafka's names. */
+/** Adds a virtual directory to `mounted`, in which the files have Kafka's names. */
 export function mountFiles(
   mounted: Map<string, Mounted>,
   dir: string,

@@ -1,4 +1,8 @@
-/** Finds the paths that only their content can explain, without loading the code that reads it. */
+/**
+ * Recognizes the paths of standalone files: streams, and files that lack Kafka's names, so that
+ * only their contents show what they are. This file is separate from the code that reads them
+ * (sources/mount/loose-files.ts), so that ordinary commands need not load that code.
+ */
 import { lstatSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { parseFileName } from '../../storage/index.ts'
@@ -7,16 +11,21 @@ import { FIXED_NAMES } from '../locate/file-target.ts'
 import { parseObjectName } from '../tiered/object-names.ts'
 import { isInStore } from './store-paths.ts'
 
-/** What messages call `-`, on every platform. Unlike `-`, it can begin a path into an archive. */
+/**
+ * The name of `-` in messages, on every platform. Unlike `-`, it can begin a path into an archive.
+ */
 export const STDIN_PATH = '/dev/stdin'
 
-/** A stream, or a file whose name does not tell what it is. */
+/** A stream, or a file whose name does not identify it. */
 export interface LoosePath {
-  /** As messages name it. */
+  /** The path for messages. */
   readonly shown: string
-  /** Where the file is after links were followed; undefined for a stream. */
+  /** The path of the file after symbolic links were followed, or undefined for a stream. */
   readonly file: string | undefined
-  /** Its directory was named, which gets one note for all its files. */
+  /**
+   * Whether the file was found in a named directory and not named itself. The directory then gets
+   * one note for all its files.
+   */
   readonly isFound?: boolean
 }
 
@@ -30,8 +39,9 @@ export function isKnownName(name: string): boolean {
 }
 
 /**
- * The stream or the file on the disk that a path names or leads into, unless a name explains it.
- * `rest` is what follows it in the path.
+ * Returns the standalone file that a path names or leads into, with the remainder of the path in
+ * `rest`. Returns undefined for directories, buckets, files with Kafka's names, and archives that
+ * are named as such.
  */
 export function findLoosePath(path: string): (LoosePath & { readonly rest: string }) | undefined {
   if (isInStore(path)) return undefined

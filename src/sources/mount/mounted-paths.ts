@@ -1,3 +1,13 @@
+/**
+ * Builds the file system through which a command reads paths that are not ordinary directories on
+ * the disk. It stacks three kinds of mounts, which present foreign data as read-only directories
+ * and files (storage/files/mounts.ts):
+ *
+ * - Stores are S3 buckets and archives (sources/mount/store-mounts.ts).
+ * - Tiered storage appears as partition directories with the remote segments
+ *   (sources/tiered/tiered-mount.ts).
+ * - Standalone files are streams and renamed files (sources/mount/loose-files.ts).
+ */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import {
   CorruptObjectError,
@@ -35,34 +45,49 @@ import { mountFolder } from './loose-folders.ts'
 import type { TopicSelection } from '../locate/topic-selection.ts'
 import { omissionOf, type Omissions } from '../omission.ts'
 
-/** Room for the chunks and indexes that a few readers are at. */
+/**
+ * The cache size for decoded chunks and indexes of remote segments. It is enough for the current
+ * positions of a few readers.
+ */
 const DECODED_CACHE_BYTES = 32 * 1024 * 1024
 
 export interface MountOptions extends S3Options {
-  /** The bucket to join to the paths. */
+  /**
+   * The value of `--remote`: the bucket of tiered storage whose segments are joined to the
+   * partitions in the paths.
+   */
   readonly remote?: string | undefined
-  /** The files of private keys, by key id. */
+  /** The paths of the private keys for encrypted segments, keyed by key id. */
   readonly keyFiles: ReadonlyMap<string, string>
-  /** The only topics that will be read. */
+  /** The only topics that will be read, or undefined for all. */
   readonly topics?: TopicSelection | undefined
-  /** Only a few records will be read, through a `RecordSource`. */
+  /**
+   * Whether only a few records will be read, through a `RecordSource`. The remote segments then
+   * need not all be examined in advance.
+   */
   readonly readsLittle: boolean
-  /** Reading continues after damaged objects, which become omissions. Without it their damage is thrown. */
+  /**
+   * Whether reading continues after a damaged object, which becomes an omission
+   * (sources/omission.ts). Otherwise the damage is thrown.
+   */
   readonly skipsDamage?: boolean | undefined
   readonly omissions: Omissions
   readonly onNote: (text: string) => void
   readonly runWalk: RunWalk
-  /** Ends the wait for a stream. */
+  /** Aborts the wait for a stream. */
   readonly signal?: AbortSignal | undefined
-  /** Whether only its name may tell what a path is. */
+  /** Returns whether a path must be identified only by its name, and never by its contents. */
   readonly byNameOnly?: ((path: string) => boolean) | undefined
 }
 
-/** The paths of a command that reads, with the buckets, archives, streams, renamed files and tiered storage behind them. Close it. */
+/**
+ * The paths of a reading command, with the buckets, archives, streams, renamed files and tiered
+ * storage behind them. The owner must close it.
+ */
 export class MountedPaths implements SourceMounts {
-  /** To be used in place of those that were named. */
+  /** The paths to use in place of those that the user named. */
   readonly paths: string[] = []
-  /** The damage that reading has met, by its message. */
+  /** The damaged objects that reading has met, keyed by the error's message. */
   readonly damage = new Map<string, CorruptObjectError>()
   /** The log directories that were named as a whole and joined to {@link remote}. */
   readonly joinedRoots: TieredPartitions[] = []
@@ -99,11 +124,15 @@ export class MountedPaths implements SourceMounts {
       onDamage,
       onNote,
     })
-    // The records of a stream that ends early are always delivered.
+    // A stream that ends early is always an omission and never thrown, so that its records are
+    // still delivered.
     this.#loose = new LooseFiles(this.#stores, { runWalk, signal, onNote, onDamage: omit })
   }
 
-  /** Undefined if all paths have turned out to be those of the disk. */
+  /**
+   * Mounts everything that the paths lead into. Returns undefined if they all turn out to be
+   * ordinary paths on the disk.
+   */
   static async open(
     paths: readonly string[],
     options: MountOptions,
@@ -121,18 +150,24 @@ export class MountedPaths implements SourceMounts {
     return isOnDisk && directories.isEmpty ? undefined : mounted
   }
 
-  /** The disk with everything that the paths lead into. */
+  /** Returns the disk with all mounts on top of it. */
   fileSystem(): FileSystem {
     const files = this.#loose.directories.over(this.#tiered ?? this.#stores.fs)
     return new MountedFileSystem(files, this)
   }
 
-  /** The partitions of tiered storage that have been looked at, by the absolute paths of their directories. */
+  /**
+   * The views of the tiered partitions that have been accessed, keyed by the absolute paths of
+   * their directories.
+   */
   get views(): ReadonlyMap<string, PartitionView> {
     return this.#tiered?.views ?? new Map()
   }
 
-  /** The symbolic links in archives that stand for a partition directory or a file below the paths, named as those are. */
+  /**
+   * The symbolic links in archives that take the place of a partition directory or a file below the
+   * paths. They are spelled from those paths.
+   */
   get links(): readonly string[] {
     return this.paths.flatMap((path) => {
       const prefix = resolve(path) + sep
@@ -161,7 +196,10 @@ export class MountedPaths implements SourceMounts {
     }
   }
 
-  /** The name of the object that a file of a partition directory comes from; undefined for any other path. */
+  /**
+   * Returns the name of the remote object from which a file in a partition directory comes, or
+   * undefined for any other path.
+   */
   objectOf(path: string): string | undefined {
     return this.#tiered?.fileAt(resolve(path))?.object
   }
@@ -170,7 +208,10 @@ export class MountedPaths implements SourceMounts {
     return this.#stores.withUrls(text)
   }
 
-  /** {@link shown} for people only, because it also gives renamed files their own names again. */
+  /**
+   * Like {@link toDisplayText}, but also gives standalone files their real names again. The result
+   * is only for people, because those paths cannot be opened in place of the virtual ones.
+   */
   asNamed(text: string): string {
     return this.shown(this.#loose.shown(text))
   }
@@ -215,7 +256,7 @@ export class MountedPaths implements SourceMounts {
     return looseFile !== undefined || isJoined
   }
 
-  /** What a hint has to know about where a file is. */
+  /** Returns the facts about a file's location that are needed to word a hint for it. */
   placeOf(file: string | undefined): HintContext {
     if (file !== undefined && this.#loose.joined.has(file)) {
       const dir = this.#loose.joined.has(dirname(file)) ? dirname(file) : file
@@ -235,7 +276,10 @@ export class MountedPaths implements SourceMounts {
     }
   }
 
-  /** Makes an error name the object and not the file that stands for it, and buckets by their URLs. */
+  /**
+   * Rewrites an error in place for the user: it then names the remote object and not the virtual
+   * file, and buckets by their URLs.
+   */
   shownError<E>(error: E, context?: ErrorContext): E {
     if (!(error instanceof Error)) return error
     const { file } = error as { file?: string }
@@ -248,9 +292,14 @@ export class MountedPaths implements SourceMounts {
     return Object.assign(error, { hint: error.hint && shown(error.hint) })
   }
 
-  /** @param hasFailed the caller has an error already, which a failed read would probably repeat */
+  /**
+   * Closes all mounts, and adds an omission for a failed read that nothing has reported.
+   * @param hasFailed whether the caller already has an error, which that omission would probably
+   * repeat
+   */
   close(hasFailed = true): void {
-    // A reader does without a side file that it cannot read, but in a store that file may be intact.
+    // A reader continues without a side file that it cannot read. In a bucket or an archive that
+    // file may be intact, so the failure must not go unreported.
     const { failure } = this.#stores
     const { omissions } = this.#options
     const isKnown = failure instanceof CorruptObjectError && this.damage.size > 0
@@ -303,7 +352,7 @@ export class MountedPaths implements SourceMounts {
     if (loose === undefined) return path
     const mounted = await this.#loose.mount(loose)
     const named = loose.shown + loose.rest
-    // It was an archive, and the path may lead on into it.
+    // The file was an archive, and the path may continue into it.
     if (stores.has(named)) return this.#mountOne(named)
     return loose.rest === '' ? mounted : path
   }
@@ -329,7 +378,10 @@ export class MountedPaths implements SourceMounts {
     return (this.#loose.directories.entryAt(path) ?? this.refusalOf(path)) !== undefined
   }
 
-  /** A location that is no directory is a prefix of keys, which the plug-in joins to a topic's name without a separator. */
+  /**
+   * Opens the bucket for `--remote`. A location that is not a directory is a key prefix, which the
+   * tiered storage plug-in joins to a topic's name without a separator.
+   */
   #bucketAt(path: string): Bucket {
     const absolute = resolve(path)
     const isDirectory = isFolder(this.#stores.fs, absolute)
@@ -352,7 +404,7 @@ export class MountedPaths implements SourceMounts {
     const { fs } = this.#stores
     const { topics, readsLittle: mayGuess } = this.#options
     const wanted = new Map<string, Set<string> | 'all'>()
-    // A file of a remote segment is not on the disk.
+    // A file of a remote segment does not exist on the disk, so its directory is resolved instead.
     const isRemoteFile = (path: string): boolean =>
       !fs.exists(resolve(path)) && /^\d+(\.|$)/.test(basename(path))
     const local = paths.map((path) => (isRemoteFile(path) ? dirname(path) : path))
@@ -371,7 +423,7 @@ export class MountedPaths implements SourceMounts {
     }
   }
 
-  /** The directory that a path beside `--remote` stands for. */
+  /** Returns the log directory or partition directory to which `--remote` is joined for a path. */
   #joinable(found: ResolvedPath): { readonly dir: string; readonly isRoot: boolean } {
     if (found.kind === 'data-root') return { dir: found.dir, isRoot: true }
     const { dir, shown, name } = found.kind === 'file' ? found.partition : found

@@ -1,3 +1,8 @@
+/**
+ * Opens the source of a command, which is the set of logs that its paths select
+ * (sources/locate/source.ts). Paths that lead into buckets, archives, streams or renamed files are
+ * mounted first, so that they appear as ordinary directories (sources/mount/mounted-paths.ts).
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import {
@@ -25,20 +30,29 @@ import { findLoosePath } from './loose-paths.ts'
 import { findTerminalNoteOfLog } from '../scan/terminal-copy.ts'
 import { type Omission, Omissions } from '../omission.ts'
 
-/** See {@link MountOptions} for each. */
+/** The options of {@link openSource}. {@link MountOptions} describes those that concern mounts. */
 export interface OpenOptions
   extends
     SourceOptions,
     Pick<MountOptions, 'remote' | 's3Endpoint' | 'noSignRequest' | 'skipsDamage' | 'runWalk'>,
     Partial<Pick<MountOptions, 'keyFiles' | 'readsLittle' | 'signal' | 'byNameOnly'>> {
-  /** What the paths of the disk are read with, in a dry run. */
+  /**
+   * The file system through which ordinary paths are read in a dry run. The default is the real
+   * disk.
+   */
   readonly disk?: FileSystem | undefined
 }
 
-/** A source with the buckets and archives behind its paths. Any number of them can be open at once. Close it. */
+/**
+ * A source together with the buckets and archives behind its paths. Any number of sources can be
+ * open at once. The owner must close it.
+ */
 export class OpenedSource extends Source {
   declare readonly mounts: MountedPaths | undefined
-  /** What it reads, as that was named: the paths, the tiered storage and its keys. */
+  /**
+   * Everything that the source reads, as the user named it: the paths, the tiered storage and its
+   * key files.
+   */
   readonly inputPaths: readonly string[]
   override readonly remoteFlags: readonly string[]
   readonly #explained = new Set<string>()
@@ -68,8 +82,9 @@ export class OpenedSource extends Source {
   }
 
   /**
-   * Finishes the hint of an error with what this source knows. The error then names buckets and objects as the user knows them.
-   * @param commandHint what the running command offers
+   * Completes the hint of an error with the facts that this source has, and makes the error name
+   * buckets and objects as the user knows them.
+   * @param commandHint an additional hint from the running command
    */
   shownError<E>(error: E, commandHint?: string): E {
     if (error instanceof CorruptBatchError) this.noteCause(error.file)
@@ -83,7 +98,10 @@ export class OpenedSource extends Source {
     return error
   }
 
-  /** Notes it if the damage of a segment comes from how that was copied. A renamed file has had that note when it was opened. */
+  /**
+   * Emits a note if a segment looks damaged because it was copied through a terminal. A renamed
+   * file has already had that note when it was opened.
+   */
   noteCause(file: string | undefined): void {
     if (file === undefined || parseFileName(basename(file))?.kind !== 'log') return
     if (this.#explained.has(file) || this.mounts?.originOf(file).isOverNetwork === true) return
@@ -93,14 +111,20 @@ export class OpenedSource extends Source {
     if (note !== undefined) this.note(note)
   }
 
-  /** @param hasFailed the caller has an error already */
+  /**
+   * @param hasFailed whether the caller already has an error, so that a failed read need not be
+   * reported as well
+   */
   override close(hasFailed = false): readonly Omission[] {
     this.mounts?.close(hasFailed)
     return super.close()
   }
 }
 
-/** Opens what paths lead into. The code for buckets and archives is loaded only if a path may need it. */
+/**
+ * Opens a source for the paths that the user typed. The code for buckets and archives is loaded
+ * only if a path may need it.
+ */
 export async function openSource(
   typed: readonly string[],
   options: OpenOptions,
@@ -119,7 +143,8 @@ export async function openSource(
     )
   }
   const topics = chosenTopicsOf(options)
-  // A topic chooses among the entries of `data/*`, whatever else lies there.
+  // With `--topic` and a shell's `data/*`, files outside the chosen partitions are not identified
+  // by their contents, whatever they are.
   const byNameOnly = (path: string): boolean =>
     options.byNameOnly?.(path) === true ||
     (topics !== undefined &&
@@ -150,7 +175,10 @@ export async function openSource(
   return new OpenedSource(paths, { ...options, omissions }, mounted)
 }
 
-/** A log directory such as `broker-1` is named like a partition, but no expression means it. */
+/**
+ * Whether a directory is a partition of a chosen topic. A log directory such as `broker-1` is named
+ * like a partition, but never matches an expression.
+ */
 function isChosenFolder(dir: string, topics: TopicSelection): boolean {
   const topic = parsePartitionFolder(basename(dir))?.topic
   if (topic === undefined || !topics.has(topic)) return false

@@ -1,3 +1,8 @@
+/**
+ * Makes the stores behind a command's paths readable as directories. A store is an S3 bucket or an
+ * archive (sources/objects/store.ts), and each is mounted as one more read-only layer of the file
+ * system.
+ */
 import { basename, dirname, join, parse, relative, resolve, sep } from 'node:path'
 import {
   type CorruptObjectError,
@@ -27,7 +32,10 @@ import { HEAD_BYTES } from '../objects/spool.ts'
 import { findTerminalNote } from '../scan/terminal-copy.ts'
 
 export interface StoreOptions extends S3Options {
-  /** Every path that will be mounted, so that a gzipped archive is read only once. */
+  /**
+   * All paths that will be mounted. They are needed in advance so that a gzipped archive is
+   * decompressed only once.
+   */
   readonly paths: readonly string[]
   readonly runWalk: RunWalk
   readonly onDamage: ((error: CorruptObjectError) => void) | undefined
@@ -35,20 +43,24 @@ export interface StoreOptions extends S3Options {
 }
 
 /**
- * Mounts the S3 buckets and archives that paths name. An archive is mounted at its own path. A bucket is mounted where
- * `path.resolve` takes its URL to be, below the working directory, so that every way of joining paths leads into it.
+ * Mounts the S3 buckets and archives that paths name. An archive is mounted at its own path. A
+ * bucket is mounted at the path to which `path.resolve` turns its URL, which is below the working
+ * directory, so that every way of joining paths leads into it.
  */
 export class StoreMounts {
-  /** The disk with all stores so far. */
+  /** The disk with all stores that have been mounted so far. */
   fs: FileSystem
-  /** The absolute paths of the partition directories and files that archives hold only as symbolic links. */
+  /**
+   * The absolute paths of the partition directories and files that archives contain only as
+   * symbolic links.
+   */
   readonly links: string[] = []
   readonly #options: StoreOptions
-  /** The newest comes first, as an archive lies in what was mounted before it. */
+  /** The mounts, newest first, because an archive may lie inside an earlier mount. */
   readonly #mounts: StoreMount[] = []
   readonly #archives = new Map<string, ArchiveStore>()
   readonly #buckets: string[] = []
-  /** By the root of their file system. */
+  /** The stores that give access to the disk itself, keyed by the root of their file system. */
   readonly #disks = new Map<string, CachedStore>()
 
   constructor(disk: FileSystem, options: StoreOptions) {
@@ -56,7 +68,10 @@ export class StoreMounts {
     this.#options = options
   }
 
-  /** Mounts what a path lies in, if anything. @returns the path to use in its place */
+  /**
+   * Mounts the bucket and the archives that a path lies in, if there are any.
+   * @returns the path to use in place of the given one
+   */
   async mount(named: string): Promise<string> {
     const url = parseS3Url(named)
     const path = url === undefined ? named : `s3://${url.bucket}/${url.key}`.replace(/\/+$/, '')
@@ -69,7 +84,11 @@ export class StoreMounts {
     return path
   }
 
-  /** An archive with one log directory needs no inner path, and a partition of that needs only its name. */
+  /**
+   * Completes a path into an archive that has a single log directory. The archive alone then stands
+   * for that directory, and a partition needs only its name after the archive's. Any other path is
+   * returned unchanged.
+   */
   withInnerPath(path: string): string {
     const absolute = resolve(path)
     const root = this.#mountAt(absolute)?.root ?? ''
@@ -84,7 +103,7 @@ export class StoreMounts {
     return this.fs.exists(join(root, inner)) && inner !== '.' ? `${named}/${inner}` : path
   }
 
-  /** The store and key of any absolute path. */
+  /** Returns the store and the key for any absolute path, including one on the disk. */
   locate(path: string): Location {
     const mount = this.#mountAt(path)
     if (mount !== undefined) return { store: mount.store, key: mount.keyOf(path) ?? '' }
@@ -99,7 +118,10 @@ export class StoreMounts {
     return this.#mountAt(resolve(path)) !== undefined
   }
 
-  /** The absolute path of the archive that a path is, or is in. */
+  /**
+   * Returns the absolute path of the archive that a path is or lies in, or undefined if there is
+   * none.
+   */
   archiveOf(path: string): string | undefined {
     const root = this.#mountAt(resolve(path))?.root ?? ''
     return this.#archives.has(root) ? root : undefined
@@ -113,12 +135,12 @@ export class StoreMounts {
     return this.#mounts.length === 0
   }
 
-  /** The first read that has failed in any store. */
+  /** The error of the first read that has failed in any store, or undefined if none has. */
   get failure(): KafkatsError | undefined {
     return this.#stores().find(({ failure }) => failure !== undefined)?.failure
   }
 
-  /** Reads without an effect on {@link failure}. */
+  /** Runs `look` so that its failed reads have no effect on {@link failure}. */
   withoutFailure<T>(look: () => T): T {
     const sound = this.#stores().filter(({ failure }) => failure === undefined)
     try {
@@ -128,7 +150,7 @@ export class StoreMounts {
     }
   }
 
-  /** Gives the paths of buckets in a text the form of their URLs again. */
+  /** Replaces the mounted paths of buckets in a text by their `s3://` URLs. */
   withUrls(text: string): string {
     return this.#buckets.reduce((shown, bucket) => {
       const url = `s3://${bucket}`
@@ -187,7 +209,7 @@ export class StoreMounts {
     })
   }
 
-  /** Mounts an archive at a path, whatever is there. */
+  /** Mounts an archive at a path, and hides whatever is at that path. */
   async mountArchiveFile(named: string, file: ArchiveFile, cacheBytes?: number): Promise<void> {
     const root = resolve(named)
     const { runWalk, onDamage, onNote } = this.#options
@@ -209,7 +231,10 @@ export class StoreMounts {
     }
   }
 
-  /** If each path in an archive names a partition, the segments of other partitions are not needed. */
+  /**
+   * Returns a function that says whether an entry of the archive at `root` may be read. If every
+   * path into the archive names a partition, the segments of other partitions are not needed.
+   */
   #neededOf(root: string): (key: string) => boolean {
     const named = this.#options.paths
       .map((path) => relative(root, resolve(path)).split(sep))
@@ -225,14 +250,19 @@ export class StoreMounts {
         key.split('/').some((part) => named.includes(part))
       )
         return true
-      // Kafka's own topics describe the named partitions, and so do the schemas of a registry.
+      // Kafka's internal topics and the schemas of a registry are always needed, because they
+      // describe the named partitions.
       return partition.startsWith('__') || partition === SCHEMAS_PARTITION
     }
   }
 
-  /** Those of a broker; without any, those that hold partition directories. */
+  /**
+   * Returns the keys of the brokers' log directories in an archive. If it has none, the directories
+   * that contain partition directories are returned.
+   */
   #logDirectoriesIn(root: string, archive: ArchiveStore): readonly string[] {
-    // Both kinds are known by their files. To look at every level of a deep path would take quadratic time.
+    // Both kinds are recognized by their files, so directories without files are skipped. Examining
+    // every level of a deep path would take quadratic time.
     const directories = archive.directories.filter((key) => archive.list(key)().objects.size > 0)
     const ofBrokers = directories.filter((key) => isDataRoot(this.fs, join(root, key)))
     if (ofBrokers.length > 0) return ofBrokers

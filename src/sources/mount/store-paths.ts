@@ -1,4 +1,8 @@
-/** What can be told of a path without loading the code for buckets and archives, which ordinary commands do not pay for. */
+/**
+ * Classifies paths as ordinary, or as leading into a store, which is an S3 bucket or an archive.
+ * These checks are separate from the code for stores, so that ordinary commands need not load that
+ * code.
+ */
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../base/errors.ts'
@@ -15,11 +19,14 @@ import { parseObjectName, WATERMARK_NAME } from '../tiered/object-names.ts'
 import { OTHER_ARCHIVE } from '../locate/file-kind.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
-/** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */
+/**
+ * Matches an S3 URL. The second slash is optional because joining paths removes it. Hadoop's tools
+ * write `s3a` or `s3n`.
+ */
 const S3_URL = /^s3[an]?:\/\/?([^/]*)\/?(.*)$/is
 const OTHER_URL = /^(gs|az|abfss?|wasbs?|https?):\/\//i
 
-/** Undefined for a path that is no `s3://` URL. */
+/** Splits an `s3://` URL into its bucket and key. Returns undefined for any other path. */
 export function parseS3Url(
   path: string,
 ): { readonly bucket: string; readonly key: string } | undefined {
@@ -27,7 +34,10 @@ export function parseS3Url(
   return bucket === undefined || key === undefined ? undefined : { bucket, key }
 }
 
-/** The beginnings of a path that are named like an archive. */
+/**
+ * Returns each prefix of a path that ends in the name of an archive, from the shortest to the
+ * longest.
+ */
 export function archiveCandidates(path: string): string[] {
   return Array.from(path.matchAll(ARCHIVE_SUFFIX), (match) =>
     path.slice(0, match.index + match[0].length),
@@ -48,8 +58,9 @@ export function isFileOnDisk(path: string): boolean {
 }
 
 /**
- * Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage.
- * An unreadable path counts too, so that its reader reports it.
+ * Whether a path is a log directory, a partition directory or one of their files, and therefore
+ * certainly not tiered storage. An unreadable path counts as ordinary, so that its reader reports
+ * the failure.
  */
 export function isOrdinary(path: string, fs: FileSystem): boolean {
   const absolute = resolve(path)
@@ -77,7 +88,10 @@ export function lacksSegments(path: string, fs: FileSystem): boolean {
   return bestEffort(lacks) === true
 }
 
-/** Throws InvalidArgumentError for a path in a bucket or an archive that would be written to, or read as a plain file. */
+/**
+ * Throws InvalidArgumentError if a path is in a bucket or an archive. Call it for a path that will
+ * be written to, or read as a plain file.
+ */
 export function refuseStore(path: string): void {
   if (!isInStore(path)) return
   const what = parseS3Url(path) === undefined ? 'an archive' : 'an S3 bucket'
@@ -87,7 +101,7 @@ export function refuseStore(path: string): void {
   })
 }
 
-/** Throws InvalidArgumentError for the URL of another kind of object storage. */
+/** Throws InvalidArgumentError for the URL of an object storage other than S3. */
 export function refuseOtherUrl(path: string): void {
   if (!OTHER_URL.test(path)) return
   throw new InvalidArgumentError(`${path} is not a URL that kafkats reads`, {
@@ -96,7 +110,10 @@ export function refuseOtherUrl(path: string): void {
   })
 }
 
-/** Throws NotAPartitionError for a path that is, or leads into, another kind of archive. */
+/**
+ * Throws NotAPartitionError for a path that is, or leads into, an archive whose format kafkats does
+ * not read.
+ */
 export function refuseOtherArchive(path: string): void {
   const [file] = OTHER_ARCHIVE.exec(path) ?? []
   if (file === undefined || !isFileOnDisk(file)) return

@@ -1,3 +1,8 @@
+/**
+ * Implements `--remote`: finds the remote segments of each local partition in a bucket of tiered
+ * storage, so that a reader sees them in the partition directory before the local ones
+ * (sources/tiered/partition-view.ts).
+ */
 import { join } from 'node:path'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -27,21 +32,21 @@ import { logPlace } from '../locate/log-place.ts'
 export interface JoinOptions {
   readonly bucket: Bucket
   readonly context: RemoteContext
-  /** See `ViewOptions`. */
+  /** See `ViewOptions` in sources/tiered/partition-view.ts. */
   readonly mayGuess: boolean
 }
 
 /** Joins a bucket to the partitions in one directory, which is usually a log directory. */
 export class TieredPartitions {
   readonly root: string
-  /** Undefined for a directory that is no broker's. */
+  /** The node's layout, or undefined if the directory is not a broker's log directory. */
   readonly node: NodeLayout | undefined
   readonly #fs: FileSystem
   readonly #options: JoinOptions
   readonly #logStartOffsets: ReadonlyMap<string, bigint>
   readonly #metadata: RemoteLogMetadata | undefined
 
-  /** @param fs without the bucket */
+  /** @param fs the file system without the remote segments */
   constructor(fs: FileSystem, root: string, options: JoinOptions) {
     const isBrokers = isDataRoot(fs, root)
     this.root = root
@@ -52,7 +57,10 @@ export class TieredPartitions {
     this.#metadata = isBrokers ? new RemoteLogMetadata(fs, root) : undefined
   }
 
-  /** Undefined for a name that is no partition with tiered storage. */
+  /**
+   * Returns the view of the partition directory `name` with its remote segments. Returns undefined
+   * if that is not a partition with tiered storage.
+   */
   open(name: string): PartitionView | undefined {
     const fs = this.#fs
     const { bucket, context, mayGuess } = this.#options
@@ -60,7 +68,7 @@ export class TieredPartitions {
     const folder = parsePartitionFolder(name)
     if (folder === undefined || folder.suffix !== undefined || isKafkasOwn(folder.topic))
       return undefined
-    // A directory that cannot be listed stays as it is on the disk, where its reader reports it.
+    // A directory that cannot be listed gets no view, and its reader reports the failure.
     const bases = isFolder(fs, dir) ? (bestEffort(() => segmentBases(fs, dir)) ?? []) : []
     const [firstBaseOffset] = bases
     if (firstBaseOffset === undefined) return undefined
@@ -85,7 +93,11 @@ export class TieredPartitions {
     return new PartitionView(source, context, { mayGuess })
   }
 
-  /** A broker never uploads its active segment, so a remote one from there on is of a later time, or of a dead branch. */
+  /**
+   * Emits a note if the bucket has newer records than the local log. A broker never uploads its
+   * active segment, so a remote segment from that offset on was either uploaded later, or belongs
+   * to a history that a leader change has discarded.
+   */
   #noteNewer(
     { name, segments, local }: RemoteLogSource,
     dir: string,

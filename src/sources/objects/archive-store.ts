@@ -11,12 +11,18 @@ import {
   type StoredObject,
 } from './store.ts'
 
-/** A broker with 20,000 partitions of 20 segments has fewer files. */
+/**
+ * The maximum number of entries in an archive. A broker with 20,000 partitions of 20 segments has
+ * fewer files.
+ */
 const MAX_ENTRIES = 2_000_000
 const MAX_PATH_LENGTH = 4096
-/** About what an entry takes of the heap, without its name. */
+/** The approximate heap size of one entry, without its name. */
 const ENTRY_HEAP_BYTES = 480
-/** The rest of Node's limit is for the young generation and for reading. */
+/**
+ * The share of Node's heap limit that the list of entries may take. The rest is for the young
+ * generation and for reading.
+ */
 const HEAP_SHARE = 0.7
 
 /** Reads a range of one file of an archive. */
@@ -31,10 +37,13 @@ interface Directory {
   readonly directories: Set<string>
 }
 
-/** The files of an archive, which `tar.ts` and `zip.ts` add. Their names are only keys of this store, and never paths on the disk. */
+/**
+ * An archive as a {@link Store}. sources/objects/tar.ts and sources/objects/zip.ts add its entries.
+ * Their names are only keys in this store, and are never used as paths on the disk.
+ */
 export class ArchiveStore implements Store {
   readonly isOverNetwork: boolean
-  /** The symbolic links, which are left out. */
+  /** The keys of the symbolic links, which are not followed and not listed. */
   readonly links: string[] = []
   readonly #name: string
   readonly #directories = new Map<string, Directory>()
@@ -56,7 +65,10 @@ export class ArchiveStore implements Store {
     return [...this.#directories.keys()]
   }
 
-  /** A later file replaces an earlier one of its name. Throws StoreError for one that is larger than Kafka's files can be. */
+  /**
+   * Adds a file, which replaces an earlier one with the same name. Throws StoreError if it has one
+   * of Kafka's names and is larger than such a file can be.
+   */
   addFile(path: string, facts: Pick<StoredObject, 'size' | 'mtimeMs'>, read: ReadEntry): void {
     const key = this.#keptKey(path)
     if (key === undefined || key === '') return
@@ -71,7 +83,7 @@ export class ArchiveStore implements Store {
     this.#directory(dir).objects.set(name, { key, size, mtimeMs, read })
   }
 
-  /** A hard link is a second name of a file that the archive has had before. */
+  /** Adds a hard link, which is a second name for an earlier file of the archive. */
   addHardLink(path: string, target: string): void {
     const { dir, name } = splitKey(keyOfEntry(target) ?? '')
     const entry = this.#directories.get(dir)?.objects.get(name)
@@ -87,7 +99,10 @@ export class ArchiveStore implements Store {
     this.#directory(this.#keptKey(path) ?? '')
   }
 
-  /** Counts memory that the listing keeps. Throws StoreError before Node would abort for lack of it. */
+  /**
+   * Accounts for heap memory that the list of entries keeps. Throws StoreError before Node would
+   * abort for lack of memory.
+   */
   reserve(heapBytes: number): void {
     if ((this.#roomBytes -= heapBytes) >= 0) return
     throw new StoreError(`the list of the files in ${this.#name} does not fit into memory`, {
@@ -126,7 +141,7 @@ export class ArchiveStore implements Store {
 
   #keptKey(path: string): string | undefined {
     const key = keyOfEntry(path)
-    // The path is kept beside the key.
+    // The size counts twice, because the path stays in memory beside the key.
     if (key !== undefined) this.reserve(2 * heapBytesOf(path))
     return key
   }
@@ -147,8 +162,9 @@ function heapBytesOf(text: string): number {
 }
 
 /**
- * The key for the name of an entry; undefined for a name that is too long. Tools on Windows write backslashes. An archive of
- * `../data` has `..` in its names, which is dropped as by unzip.
+ * Converts the name of an archive's entry to a key, or returns undefined if the name is too long.
+ * Backslashes, which tools on Windows write, count as separators. A `..`, as in an archive of
+ * `../data`, is dropped as unzip drops it.
  */
 export function keyOfEntry(path: string): string | undefined {
   if (path.length > MAX_PATH_LENGTH) return undefined

@@ -7,28 +7,40 @@ import { ZIP_MAGICS } from './archive-magic.ts'
 
 const GZIP_MAGIC = '1f8b'
 
-/** Runs a walk that yields how many of `totalBytes` are done, and shows that. */
+/**
+ * Runs a generator to its end and displays its progress. The generator yields how many of
+ * `totalBytes` are done.
+ */
 export type RunWalk = (walk: Generator<number, void, void>, totalBytes: number) => Promise<void>
 
 export interface ArchiveOptions {
-  /** By key: whether a file of a gzipped archive may be read later. */
+  /**
+   * Returns whether the file with this key may be read later. Only those files of a gzipped archive
+   * are kept when it is decompressed.
+   */
   readonly isNeeded: (key: string) => boolean
   readonly runWalk: RunWalk
-  /** Takes the damage at which the listing ends; the files before it can be read. Without it the damage is thrown. */
+  /**
+   * Receives the damage at which the list of entries ends. The files before it can still be read.
+   * Without this callback, the damage is thrown.
+   */
   readonly onDamage?: ((error: CorruptObjectError) => void) | undefined
 }
 
 /** The bytes of an archive. */
 export interface ArchiveFile {
-  /** For messages. */
+  /** The archive's name for messages. */
   readonly name: string
   readonly bytes: Bytes
-  /** Reads past any cache, because the entries have a cache of their own. */
+  /** Reads a range of the archive without any cache, because its entries are cached separately. */
   readonly read: ReadEntry
   readonly isOverNetwork: boolean
 }
 
-/** Lists an archive. Its first bytes tell the format, whatever its name says. Close it. */
+/**
+ * Lists the entries of a tar, gzipped tar or zip archive, and returns them as a store, which the
+ * caller must close. The format is recognized by the first bytes and not by the name.
+ */
 export async function openArchive(
   { name, bytes: archive, read, isOverNetwork }: ArchiveFile,
   options: ArchiveOptions,

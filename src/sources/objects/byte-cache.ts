@@ -1,13 +1,16 @@
-/** Something that takes memory until the cache evicts it. */
+/** A cache entry, which takes `size` bytes until the cache calls `evict`. */
 export interface Cached {
   readonly size: number
   evict(): void
 }
 
-/** Keeps what was used last within a number of bytes. The newest entry stays, however large it is. */
+/**
+ * A least-recently-used cache with a limit in bytes. The newest entry is never evicted, however
+ * large it is.
+ */
 export class ByteCache {
   readonly #maxBytes: number
-  /** The least recently used comes first. */
+  /** The entries, with the least recently used one first. */
   readonly #entries = new Set<Cached>()
   #bytes = 0
 

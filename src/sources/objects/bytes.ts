@@ -3,7 +3,10 @@ import { unpooledBuffer } from '../../base/platform/allocation.ts'
 /** The content of a read-only file, which may be fetched and decoded only when it is read. */
 export interface Bytes {
   readonly size: number
-  /** Fills all of `target` from a position on. The range lies inside the content. */
+  /**
+   * Fills all of `target` with the bytes from `position` on. The caller must keep the range inside
+   * the content.
+   */
   copy(target: Uint8Array, position: number): void
 }
 
@@ -16,14 +19,14 @@ export function bytesOf(buffer: Buffer): Bytes {
   }
 }
 
-/** A range in a buffer of its own; by default everything. */
+/** Copies a range into a new buffer. By default the range is the whole content. */
 export function bufferOf(bytes: Bytes, position = 0, length = bytes.size - position): Buffer {
   const buffer = unpooledBuffer(length)
   bytes.copy(buffer, position)
   return buffer
 }
 
-/** The first `size` bytes, followed by `tail`. */
+/** Returns a view of the first `size` bytes, followed by `tail`. */
 export function headOf(bytes: Bytes, size: number, tail: Buffer = Buffer.alloc(0)): Bytes {
   return {
     size: size + tail.length,

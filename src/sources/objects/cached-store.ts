@@ -13,7 +13,7 @@ import {
   type StoredObject,
 } from './store.ts'
 
-/** Room for the windows of two readers that stream. */
+/** The default cache size, which has room for the read-ahead of two sequential readers. */
 const CACHE_BYTES = 48 * 1024 * 1024
 
 /** An object or a directory of a store. It need not exist. */
@@ -22,7 +22,10 @@ export interface Location {
   readonly key: string
 }
 
-/** A store of which each directory is listed only once, and whose objects are read through one cache. */
+/**
+ * Wraps a store, such as an S3 bucket or an archive, so that each directory is listed only once and
+ * all objects are read through one cache.
+ */
 export class CachedStore {
   readonly source: Store
   readonly #context: ReaderContext
@@ -42,12 +45,11 @@ export class CachedStore {
     }
   }
 
-  /** The first read that has failed. */
+  /** The error of the first read that has failed, or undefined if none has. */
   get failure(): KafkatsError | undefined {
     return this.#context.failure
   }
 
-  /** Forgets that a read has failed. */
   forgetFailure(): void {
     delete this.#context.failure
   }
@@ -66,7 +68,7 @@ export class CachedStore {
     return listing
   }
 
-  /** Undefined if there is no object of that key. */
+  /** Returns the object with this key, or undefined if there is none. */
   objectAt(key: string): StoredObject | undefined {
     const { dir, name } = splitKey(key)
     return this.list(dir).objects.get(name)
@@ -80,7 +82,10 @@ export class CachedStore {
     return reader
   }
 
-  /** The next segment: the object that follows by name among the `.log` objects of its directory. */
+  /**
+   * Returns the reader of the next segment, which is the `.log` object that follows by name in the
+   * same directory.
+   */
   #after(object: StoredObject): ObjectReader | undefined {
     if (!this.#successors.has(object)) {
       const { objects } = this.#listings.get(splitKey(object.key).dir) ?? EMPTY_LISTING
@@ -100,7 +105,11 @@ export class CachedStore {
     return pending
   }
 
-  /** Who lists two directories of one parent goes through all of them, as through the partitions of a log directory. */
+  /**
+   * Requests the listings of the following sibling directories in advance. A caller that lists two
+   * directories with the same parent will probably list all of them, as with the partitions of a
+   * log directory.
+   */
   #listSiblingsAhead(key: string): void {
     const { dir, name } = splitKey(key)
     const isSecond = dir === this.#lastParent

@@ -13,7 +13,10 @@ import {
   type StoredObject,
 } from './store.ts'
 
-/** The files below a directory of the disk, as objects. Links are followed. */
+/**
+ * Presents the files below a directory of the disk as the objects of a {@link Store}, so that a
+ * copy of a bucket is read like the bucket. Symbolic links are followed.
+ */
 export class DirectoryStore implements Store {
   readonly isOverNetwork = false
   readonly #root: string
@@ -44,7 +47,9 @@ export class DirectoryStore implements Store {
     }
   }
 
-  /** Undefined for what is neither a file nor a directory, such as a link that leads nowhere. */
+  /**
+   * Returns undefined for an entry that is neither a file nor a directory, such as a dangling link.
+   */
   #find(key: string): StoredObject | 'directory' | undefined {
     try {
       const stats = statSync(this.nameOf(key))

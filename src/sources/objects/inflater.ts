@@ -7,27 +7,33 @@ import { messageOf } from '../../base/platform/system-errors.ts'
 import { bufferOf, type Bytes } from './bytes.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
 
-/** Deflate shrinks at most 1,032 times, so one step makes at most 16 MiB. */
+/**
+ * The number of input bytes in one step. Deflate compresses at most 1,032-fold, so a step produces
+ * about 16 MiB at most.
+ */
 const STEP_BYTES = 16 * 1024
 const OUTPUT_CHUNK_BYTES = 256 * 1024
 
-/** Inflates a stream synchronously from its beginning, and keeps only the output of the last step. */
+/**
+ * Decompresses a gzip or deflate stream synchronously from its beginning, and keeps only the output
+ * of the last step in memory.
+ */
 export class Inflater {
-  /** Position of the next byte that {@link next} gives. */
+  /** The position in the output of the next byte that {@link next} returns. */
   position = 0
-  /** How many bytes of the input are done. */
+  /** The number of input bytes that have been consumed. */
   inputPosition = 0
   readonly #input: Bytes
   readonly #name: string
   readonly #stream: Gunzip | InflateRaw
   readonly #output: Buffer[] = []
-  /** All pieces of the last step, which the next one frees. */
+  /** All output buffers of the last step, which the next step frees. */
   readonly #made: Buffer[] = []
   #failure: unknown
   #isEnded = false
   #crc = 0
 
-  /** @param name of the file, for errors */
+  /** @param name the name of the file, for errors */
   constructor(format: 'gzip' | 'deflate', input: Bytes, name: string) {
     // minizlib passes its options on to node:zlib.
     const options: ZlibOptions & { chunkSize: number } = { chunkSize: OUTPUT_CHUNK_BYTES }
@@ -41,12 +47,15 @@ export class Inflater {
     this.#stream.on('error', (error) => (this.#failure = error))
   }
 
-  /** The CRC-32 of all bytes so far. */
+  /** The CRC-32 of all bytes that have been returned so far. */
   get crc(): number {
     return this.#crc >>> 0
   }
 
-  /** The next bytes, at most `maxBytes` of them; undefined at the end. They are valid until the next call. Throws CorruptObjectError. */
+  /**
+   * Returns the next bytes, at most `maxBytes` of them, or undefined at the end. They are valid
+   * only until the next call. Throws CorruptObjectError.
+   */
   next(maxBytes: number): Buffer | undefined {
     while (this.#output.length === 0 && !this.#isEnded) this.#step()
     const [first] = this.#output
@@ -59,7 +68,10 @@ export class Inflater {
     return piece
   }
 
-  /** Reads from a position at or after {@link position}. The result is shorter only at the end of the stream. */
+  /**
+   * Reads from a position that must be at or after {@link position}. The result is shorter than
+   * `length` only at the end of the stream.
+   */
   read(position: number, length: number): Buffer {
     while (this.position < position && this.next(position - this.position) !== undefined);
     const bytes = unpooledBuffer(length)
@@ -88,7 +100,8 @@ export class Inflater {
       })
     }
     for (const piece of this.#made.splice(0)) {
-      // A piece is a copy, or the only one in a chunk of zlib's.
+      // Each buffer is either a copy or the only user of one of zlib's chunks, so its memory can be
+      // freed.
       const { buffer } = piece
       freeBuffer(
         buffer.byteLength === OUTPUT_CHUNK_BYTES ? new Uint8Array(buffer, 0) : piece,

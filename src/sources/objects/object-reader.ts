@@ -7,17 +7,20 @@ import type { Pending, Store, StoredObject } from './store.ts'
 
 const BLOCK_BYTES = 256 * 1024
 const MAX_WINDOW_BYTES = 8 * 1024 * 1024
-/** A reader whose window has grown so far is taken to continue, and further windows are requested before it needs them. */
+/**
+ * The window size from which a reader is assumed to continue sequentially. Further windows are then
+ * requested before they are needed.
+ */
 const STREAMING_FROM_BYTES = 2 * 1024 * 1024
 const WINDOWS_AHEAD = 2
 
-/** What the readers of one store share. */
+/** The state that all readers of one store share. */
 export interface ReaderContext {
   readonly store: Store
   readonly cache: ByteCache
-  /** The reader of the object that is likely to be read after this one. */
+  /** Returns the reader of the object that is likely to be read after this one, if there is one. */
   readonly after: (object: StoredObject) => ObjectReader | undefined
-  /** The first read that has failed. */
+  /** The error of the first read that has failed. */
   failure?: KafkatsError
 }
 
@@ -28,16 +31,20 @@ interface Range extends Cached {
 }
 
 /**
- * Reads one object in ranges, which stay in a cache. A request asks for what is needed, rounded to blocks, or for a window that
- * doubles as long as each request continues the one before.
+ * Reads one object of a store, such as an S3 bucket, in ranges that stay in a shared cache. A
+ * request asks for the needed bytes, rounded to whole blocks, or for a window if that is larger.
+ * The window doubles as long as each request continues the previous one.
  */
 export class ObjectReader implements Bytes {
   readonly size: number
   readonly #context: ReaderContext
   readonly #object: StoredObject
-  /** They do not overlap. */
+  /** The ranges that are requested or cached. They do not overlap. */
   readonly #ranges = new Set<Range>()
-  /** The requests that continue each other. */
+  /**
+   * The current run of consecutive requests: the positions that it covers, and the size of its
+   * window.
+   */
   #run = { start: 0, end: -1, windowBytes: BLOCK_BYTES }
 
   constructor(context: ReaderContext, object: StoredObject) {
@@ -55,7 +62,7 @@ export class ObjectReader implements Bytes {
     }
   }
 
-  /** Requests a range that will be needed, as one piece, and does not wait for it. */
+  /** Requests a range that will be needed in a single request, and does not wait for it. */
   prefetch(position = 0, length = this.size - position): void {
     const end = Math.min(position + length, this.size)
     for (let at = position; at < end;) {
@@ -110,7 +117,10 @@ export class ObjectReader implements Bytes {
     return range
   }
 
-  /** Ends before `wantedEnd` where the object does, or where a range begins that was requested already. */
+  /**
+   * Requests the bytes from `start` up to `wantedEnd`. The request ends earlier at the end of the
+   * object, or at a range that was already requested.
+   */
   #request(start: number, wantedEnd: number): Range {
     const later = [...this.#ranges].map((range) => range.start).filter((each) => each > start)
     const size = Math.min(wantedEnd, this.size, ...later) - start
@@ -135,7 +145,8 @@ export class ObjectReader implements Bytes {
     try {
       return (range.bytes ??= range.pending())
     } catch (error) {
-      // The next read makes a failed request again.
+      // A failed range is evicted, so that the next read requests it again. `WouldBlock` only means
+      // that the response has not arrived yet.
       if (!(error instanceof WouldBlock)) cache.evict(range)
       if (error instanceof KafkatsError) this.#context.failure ??= error
       throw error

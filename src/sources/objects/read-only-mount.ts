@@ -1,3 +1,8 @@
+/**
+ * The base class of all mounts. A mount is a layer of a `FileSystem` that presents other data, such
+ * as a bucket or an archive, as read-only directories and files (storage/files/mounts.ts). A
+ * subclass only has to say what it has at a path.
+ */
 import { resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
@@ -19,13 +24,20 @@ export interface MountedDirectory {
 
 export interface MountedFile {
   readonly kind: 'file'
-  /** May take a request, so it is only called when the size is asked for. */
+  /**
+   * Returns the size in bytes. It may need a network request, so it is called only when the size is
+   * needed.
+   */
   size(): number
   readonly mtimeMs: number
   open(): Bytes
 }
 
-/** What a mount has at a path. With `below` the path is not the mount's, and the file system below it answers. */
+/**
+ * The result of looking up a path in a mount. `absent` means that the path belongs to the mount and
+ * does not exist. `below` means that it does not belong to the mount, so the underlying file system
+ * answers.
+ */
 export type Mounted = MountedDirectory | MountedFile | 'absent' | 'below'
 
 const COPIED_BYTES = 1024 * 1024
@@ -38,9 +50,12 @@ const DIRECTORY_STAT: FileStat = {
   isSymbolicLink: false,
 }
 
-/** A file system with directories and files of its own on top of another one. Every change of them is refused. */
+/**
+ * A file system that adds its own directories and files to an underlying one. Every attempt to
+ * change them is refused.
+ */
 export abstract class ReadOnlyMount extends ForwardingFileSystem {
-  /** @param path absolute and normalised */
+  /** @param path an absolute, normalized path */
   protected abstract find(path: string): Mounted
 
   #find(path: string): Mounted {
@@ -94,7 +109,7 @@ export abstract class ReadOnlyMount extends ForwardingFileSystem {
     return this.#find(dir) === 'below' ? this.below.entries?.(dir) : undefined
   }
 
-  /** A file can be copied out of the mount. */
+  /** A file can be copied out of the mount, but not into it. */
   override copy(from: string, to: string): void {
     this.#refuse(to)
     const found = this.#find(from)

@@ -3,16 +3,22 @@ import { defaultProvider } from '@aws-sdk/credential-provider-node'
 import { awsSettings } from '../../base/aws-settings.ts'
 import type { S3Options } from './s3-messages.ts'
 
-/** Any region answers with the one that has the bucket, and other servers than AWS seldom have regions. */
+/**
+ * The region to use if none is configured. Any AWS region redirects to the one that has the bucket,
+ * and other servers seldom have regions.
+ */
 const DEFAULT_REGION = 'us-east-1'
 
-/** The SDK has no switch for this. Empty credentials keep it from looking for some. */
+/**
+ * The settings for unsigned requests, for which the SDK has no switch. The empty credentials keep
+ * it from searching for real ones.
+ */
 const UNSIGNED = {
   credentials: { accessKeyId: '', secretAccessKey: '' },
   signer: { sign: (request) => Promise.resolve(request) },
 } satisfies S3ClientConfig
 
-/** Makes a client with the {@link awsSettings}. Call it only in a worker thread. */
+/** Creates an S3 client with the {@link awsSettings}. Call it only in a worker thread. */
 export async function s3Client(
   { s3Endpoint: endpoint, noSignRequest }: S3Options,
   onNote: (text: string) => void,
@@ -28,10 +34,11 @@ export async function s3Client(
     ...(noSignRequest === true && UNSIGNED),
     forcePathStyle: ownEndpoint !== undefined || style === 'path',
     followRegionRedirects: true,
-    // A checksum of S3 covers a whole object, and ranges are read.
+    // S3's checksums cover whole objects, so they cannot be verified for the ranges that are read.
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler,
-    // The client for SSO does not inherit the handler, and needs the proxy and the authorities too.
+    // The client for SSO does not inherit the request handler, but needs its proxy and certificate
+    // authorities too.
     credentialDefaultProvider: (init: object) =>
       defaultProvider({ ...init, clientConfig: { requestHandler } }),
   })

@@ -8,13 +8,14 @@ import { INCOMPLETE_LISTING, type S3Listing } from './s3-messages.ts'
 import type { StoredObject } from './store.ts'
 
 interface Page extends Pick<ListObjectsOutput, 'Contents' | 'CommonPrefixes' | 'IsTruncated'> {
-  /** Where the next page begins. */
+  /** The token or marker at which the next page begins, or undefined if the server gave none. */
   readonly next: string | undefined
 }
 
 /**
- * Lists all that is directly below a prefix, or throws. A server that knows only the first version of ListObjects answers the second
- * with one page and no token, and is then asked in its own version.
+ * Lists all objects and prefixes directly below a prefix, and throws if it cannot get the complete
+ * listing. A server that supports only version 1 of ListObjects answers a version 2 request with
+ * one page and no token, and is then asked again in version 1.
  */
 export async function listPrefix(
   client: S3Client,
@@ -39,7 +40,10 @@ export async function listPrefix(
   throw Object.assign(new Error(message), { name: INCOMPLETE_LISTING })
 }
 
-/** Returns undefined if a page is truncated and leads to no new one. */
+/**
+ * Fetches all pages of a listing. Returns undefined if a page is truncated but does not lead to a
+ * new one.
+ */
 async function allPages(pageAt: (start?: string) => Promise<Page>): Promise<S3Listing | undefined> {
   const objects: StoredObject[] = []
   const prefixes: string[] = []

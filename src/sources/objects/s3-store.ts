@@ -26,7 +26,10 @@ import {
 } from './store.ts'
 
 const SLICE_MS = 500
-/** A thread that has died wakes nobody. One that lives shows it every second. */
+/**
+ * The number of waits of `SLICE_MS` in a row without a signal after which the worker counts as
+ * dead. A dead thread cannot wake this one, and a live one signals every second.
+ */
 const MAX_SILENT_SLICES = 120
 
 const LOGIN_FAILURES = [
@@ -49,8 +52,9 @@ interface Call {
 }
 
 /**
- * An S3 bucket. The AWS SDK runs in a worker thread and finds the credentials. This thread posts a request, sleeps in
- * `Atomics.wait` when it needs the response, and takes that from the port.
+ * An S3 bucket as a synchronous {@link Store}. The AWS SDK runs in a worker thread, where it also
+ * finds the credentials. This thread posts a request, sleeps in `Atomics.wait` when it needs the
+ * response, and then takes the response from the port.
  */
 export class S3Store implements Store {
   readonly isOverNetwork = true
@@ -59,7 +63,7 @@ export class S3Store implements Store {
   readonly #worker: Worker
   readonly #port: MessagePort
   readonly #signal = new Int32Array(new SharedArrayBuffer(4))
-  /** The requests that have no response yet, by id. */
+  /** The requests that have no response yet, keyed by id. */
   readonly #calls = new Map<number, Call>()
   #lastId = 0
   #death: S3Outcome | undefined
@@ -81,7 +85,7 @@ export class S3Store implements Store {
     this.#worker.on('error', (error) => this.#die(messageOf(error)))
   }
 
-  /** Makes no request yet. Close it. */
+  /** Starts the worker thread, without making a request. The caller must close the store. */
   static async open(bucket: string, options: S3StoreOptions): Promise<S3Store> {
     const store = new S3Store(bucket, options)
     try {
@@ -180,12 +184,18 @@ export class S3Store implements Store {
   }
 }
 
-/** A key may have empty parts and dots, which no path can name. Consoles mark a directory with an object of the empty name. */
+/**
+ * Whether a part of a key can be a file name. A key may have empty parts, `.` and `..`, which no
+ * path can name. S3 consoles mark a directory with an object whose name is empty.
+ */
 function isFileName(name: string): boolean {
   return !['', '.', '..'].includes(name) && !name.includes('/')
 }
 
-/** Servers differ in whether they quote an ETag, and some give none. */
+/**
+ * Whether two ETags are both present and differ. Servers differ in whether they quote an ETag, and
+ * some send none.
+ */
 function etagsDiffer(...etags: readonly (string | undefined)[]): boolean {
   const [a, b] = etags.map((etag = '') => etag.replace(/^W\/|"/g, ''))
   return a !== '' && b !== '' && a !== b

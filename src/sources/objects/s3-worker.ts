@@ -1,4 +1,7 @@
-/** The thread in which the AWS SDK runs, so that the synchronous engine can wait for it. See s3-store.ts. */
+/**
+ * The worker thread in which the asynchronous AWS SDK runs, so that the synchronous engine can
+ * block until a response arrives. sources/objects/s3-store.ts is the other side.
+ */
 import { GetObjectCommand } from '@aws-sdk/client-s3'
 import { IDLE_TIMEOUT_MS } from '../../base/aws-settings.ts'
 import type { Readable } from 'node:stream'
@@ -12,10 +15,14 @@ import { listPrefix } from './s3-listing.ts'
 import type { S3Failure, S3Outcome, S3Range, S3Request, S3WorkerData } from './s3-messages.ts'
 
 const HEARTBEAT_MS = 1000
-/** The SDK repeats a request that fails, but not one whose body breaks off. */
+/**
+ * The number of attempts to read a response's body. The SDK retries a request that fails, but not
+ * one whose body breaks off.
+ */
 const BODY_ATTEMPTS = 3
 
-// The SDK throws for a user without a home directory. A thread has its own copy of the environment.
+// The SDK throws for a user without a home directory. This change affects only this thread, which
+// has its own copy of the environment.
 if (findHomeDirectory() === undefined) process.env['HOME'] = '/'
 
 const { bucket, options, port, signal } = workerData as S3WorkerData

@@ -4,17 +4,25 @@ import { bufferOf, type Bytes } from './bytes.ts'
 import { Inflater } from './inflater.ts'
 import { TemporaryFile, type TemporaryUse } from './temporary-file.ts'
 
-/** So many first bytes tell what a file holds. */
+/** The number of bytes at the start of a file from which its kind is recognized. */
 export const HEAD_BYTES = 256 * 1024
 
 const HINT = 'set TMPDIR to a directory with more room, or name an uncompressed file on the disk'
 
-/** Gives random access to streams and gzipped files. All of them share one temporary file. Close it. */
+/**
+ * Gives random access to streams and gzipped files by copying their bytes to a temporary file,
+ * which they all share. Each must be added completely before the next. The owner must close the
+ * spool.
+ */
 export class Spool {
   #file: TemporaryFile | undefined
   #end = 0
 
-  /** @param limitOf from the first bytes, the size after which the rest is left unread */
+  /**
+   * Copies a stream to the temporary file, and returns its bytes.
+   * @param limitOf receives the first bytes, and returns the size after which the rest is left
+   * unread
+   */
   async addStream(
     name: string,
     stream: AsyncIterable<Buffer>,
@@ -32,8 +40,9 @@ export class Spool {
   }
 
   /**
-   * Inflates up to the end, the first damage, or the first piece beyond `limit`.
-   * @returns the bytes, which are complete after the walk; that yields how much of the input is done
+   * Decompresses a gzipped file up to its end, the first damage, or just beyond `limit` bytes.
+   * @returns the bytes, and a generator that does the work and yields the number of input bytes
+   * consumed. The bytes are complete only when the generator has finished.
    */
   addGzipped(
     name: string,

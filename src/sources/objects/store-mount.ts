@@ -4,15 +4,21 @@ import type { CachedStore } from './cached-store.ts'
 import { type Mounted, ReadOnlyMount } from './read-only-mount.ts'
 import { AccessDeniedError, EMPTY_LISTING, type Listing, splitKey } from './store.ts'
 
-/** Indexes are searched all over, so one request for all of a small one is cheaper than several. */
+/**
+ * The size up to which an index is fetched in a single request. A lookup reads all over an index,
+ * so one request is cheaper than several.
+ */
 const MAX_WHOLE_INDEX_BYTES = 4 * 1024 * 1024
 
-/** Shows the objects of a store as the files below a path. */
+/**
+ * Presents the objects of a store, such as an S3 bucket or an archive, as read-only files below a
+ * path.
+ */
 export class StoreMount extends ReadOnlyMount {
-  /** Absolute. */
+  /** The absolute path at which the store is mounted. */
   readonly root: string
   readonly store: CachedStore
-  /** The directories that the user named. */
+  /** The keys of the directories that the user named. */
   readonly #named = new Set<string>()
 
   constructor(below: FileSystem, root: string, store: CachedStore) {
@@ -21,14 +27,17 @@ export class StoreMount extends ReadOnlyMount {
     this.store = store
   }
 
-  /** Undefined for an absolute path outside of the mount. */
+  /** Returns the key for an absolute path, or undefined if the path is outside the mount. */
   keyOf(path: string): string | undefined {
     if (path === this.root) return ''
     if (!path.startsWith(this.root + sep)) return undefined
     return path.slice(this.root.length + 1).replaceAll(sep, '/')
   }
 
-  /** Lists what the user named, so that a bucket that cannot be read fails here. */
+  /**
+   * Registers a key that the user named, and lists it at once, so that a bucket that cannot be read
+   * fails here.
+   */
   name(key: string): void {
     const { objects, directories } = this.store.list(key)
     if (objects.size + directories.size > 0) this.#named.add(key)
@@ -56,7 +65,10 @@ export class StoreMount extends ReadOnlyMount {
     }
   }
 
-  /** Commands also look above and beside what was named, which credentials for one prefix do not allow. */
+  /**
+   * Lists a directory, and treats it as empty if access is denied outside the named directories.
+   * Commands also look above and beside those, which credentials for a single prefix do not allow.
+   */
   #list(dir: string): Listing {
     try {
       return this.store.list(dir)
@@ -76,7 +88,10 @@ function namesOf({ objects, directories }: Listing): string[] {
   return [...directories, ...objects.keys()].filter((name) => !isLock(name))
 }
 
-/** The lock file in a backup of a running broker locks nothing, and would make the backup seem to be written right now. */
+/**
+ * Whether a name is that of a lock file, which is hidden. In a backup of a running broker it locks
+ * nothing, and would make the backup appear to be in use.
+ */
 function isLock(name: string): boolean {
   return name === PARTITION_LOCK_NAME
 }

@@ -1,32 +1,39 @@
 import { StoreError } from '../../base/errors.ts'
 
 /**
- * Where objects are kept: a directory, an S3 bucket or an archive. A store can only list and read.
+ * A place in which objects are kept: a directory, an S3 bucket or an archive. A store can only list
+ * and read.
  *
- * A key is the path of an object or directory in the store, with `/` between its parts and none at its ends; the top is ''.
+ * A key is the path of an object or a directory in the store, with `/` between its parts and none
+ * at its ends. The key of the top directory is the empty string.
  */
 export interface Store {
-  /** Each call is a request over the network. */
+  /** Whether each call is a request over the network. */
   readonly isOverNetwork: boolean
-  /** How messages name a key. */
+  /** Returns the name of a key for messages, such as its URL. */
   nameOf(key: string): string
-  /** What is directly in a directory; nothing if it does not exist. */
+  /**
+   * Lists the direct children of a directory. The listing is empty if the directory does not exist.
+   */
   list(dir: string): Pending<Listing>
-  /** Exactly `length` bytes, which lie inside the object, in a buffer that belongs to the caller. */
+  /**
+   * Reads exactly `length` bytes, which must lie inside the object. The returned buffer belongs to
+   * the caller.
+   */
   read(object: StoredObject, position: number, length: number): Pending<Buffer>
   close(): void
 }
 
 export interface StoredObject {
   readonly key: string
-  /** In bytes. */
+  /** The size in bytes. */
   readonly size: number
   readonly mtimeMs: number
-  /** Changes with the content. Undefined if the store has none. */
+  /** A tag that changes with the content. Undefined if the store has none. */
   readonly etag?: string | undefined
 }
 
-/** By name. */
+/** The direct children of a directory, by their names within it. */
 export interface Listing {
   readonly objects: ReadonlyMap<string, StoredObject>
   readonly directories: ReadonlySet<string>
@@ -35,14 +42,16 @@ export interface Listing {
 export const EMPTY_LISTING: Listing = { objects: new Map(), directories: new Set() }
 
 /**
- * Returns the result of a call to a store, and blocks the thread until it is there. A request over the network is under way from the
- * moment of the call, so several can be made before the first is waited for. Other stores do their work only now.
+ * A function that returns the result of a call to a store, and blocks the thread until it is
+ * available. A network request is already under way when the store returns this function, so
+ * several can be started before waiting for the first. Other stores do their work only when it is
+ * called.
  *
  * @throws StoreError, CorruptObjectError, and WouldBlock where blocking is not allowed
  */
 export type Pending<T> = () => T
 
-/** How many requests for small objects are made at once. */
+/** The number of requests for small objects that are made at once. */
 export const REQUESTS_AT_ONCE = 16
 
 export function keyIn(dir: string, name: string): string {
@@ -54,7 +63,7 @@ export function splitKey(key: string): { readonly dir: string; readonly name: st
   return { dir: key.slice(0, Math.max(slash, 0)), name: key.slice(slash + 1) }
 }
 
-/** The credentials are valid, and do not allow it. */
+/** Thrown if the credentials are valid, but do not allow the request. */
 export class AccessDeniedError extends StoreError {}
 
 export function changedError(name: string): StoreError {

@@ -1,7 +1,8 @@
 /**
- * A tar file is a sequence of 512-byte blocks: a header, the entry's bytes rounded up to blocks, and so on, up to a block of zeros.
- * An entry of type L or K (GNU) or x (pax) describes the next one. `tar -S` leaves out the holes of sparse files, such as
- * preallocated indexes, and stores a map of what remains.
+ * Parses the headers of a tar file. A tar file is a sequence of 512-byte blocks: a header, the
+ * entry's bytes rounded up to whole blocks, and so on, up to a block of zeros. An entry of type L
+ * or K (GNU) or x (pax) describes the next entry. `tar -S` leaves out the holes of sparse files,
+ * such as preallocated indexes, and stores a map of the remaining parts.
  *
  * GNU tar's manual, "Basic Tar Format" and "Sparse Formats"
  */
@@ -13,13 +14,16 @@ const BLOCK_BYTES = 512
 const MAX_EXTENDED_HEADER_BYTES = 1024 * 1024
 const MAX_EXTENTS = 100_000
 
-/** Where a header of type S, and each block that continues it, has its part of the map. */
+/**
+ * The position and the number of the sparse map's extents in a header of type S, and in each block
+ * that continues it.
+ */
 const SPARSE_HEADER = { mapPosition: 386, extentCount: 4 }
 const SPARSE_CONTINUATION = { mapPosition: 0, extentCount: 21 }
 const REAL_SIZE_POSITION = 483
 const NUMBER_BYTES = 12
 
-/** A part of a sparse file that is not a hole. */
+/** A range of bytes, such as a part of a sparse file that is not a hole. */
 export interface Extent {
   readonly position: number
   readonly length: number
@@ -30,21 +34,28 @@ export interface TarEntry {
   readonly path: string
   readonly linkPath: string
   readonly mtimeMs: number
-  /** Of the file, with its holes. */
+  /** The size of the file in bytes, including its holes. */
   readonly size: number
-  /** Where its bytes are in the archive. */
+  /** The range of the archive in which the entry's bytes are stored. */
   readonly stored: Extent
-  /** Of a sparse file: where in it the stored bytes belong, one after the other. */
+  /**
+   * The ranges of a sparse file to which the stored bytes belong, in order. Undefined for any other
+   * file.
+   */
   readonly extents: readonly Extent[] | undefined
 }
 
-/** Gives fewer bytes only at the end of the archive. Positions only rise. */
+/**
+ * Reads a range of the archive, and returns fewer bytes only at its end. Successive calls never go
+ * back to an earlier position.
+ */
 export type ReadTar = (position: number, length: number) => Buffer
 
 /**
- * The entries of an archive, from their headers alone. The caller may read an entry's bytes before it asks for the next.
+ * Yields the entries of an archive, and reads only their headers. The caller may read an entry's
+ * bytes before it asks for the next entry.
  *
- * @param name of the archive
+ * @param name the name of the archive, for errors
  * @throws CorruptObjectError
  */
 export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, void, void> {
@@ -73,7 +84,7 @@ export function* tarEntries(read: ReadTar, name: string): Generator<TarEntry, vo
       }
       // A time that no Date can hold is NaN.
       const mtimeMs = header.mtime?.getTime() || 0
-      // A part of a string keeps the whole in memory, and here that is an extended header.
+      // The path is copied, because a substring would keep the whole extended header in memory.
       yield { type, linkPath, mtimeMs, stored, ...file, path: Buffer.from(file.path).toString() }
       blocks.position = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES
       extended = {}
@@ -101,7 +112,7 @@ class Blocks {
     this.#name = name
   }
 
-  /** Undefined at the block of zeros that ends the archive. */
+  /** Reads the next header. Returns undefined at the block of zeros that ends the archive. */
   header(): Buffer | undefined {
     const block = this.take()
     return isZeroBytes(block) ? undefined : block
@@ -114,10 +125,10 @@ class Blocks {
     return bytes
   }
 
-  /** The body of an entry that describes the next one. */
+  /** Reads the body of an entry that describes the next entry. */
   extension(length: number): Buffer {
     if (length > MAX_EXTENDED_HEADER_BYTES) throw this.damaged(`has a header of ${length} bytes`)
-    // The next read may use the same memory.
+    // The bytes are copied, because the next read may reuse their memory.
     return Buffer.from(this.take(length))
   }
 
@@ -143,10 +154,11 @@ class Blocks {
 
 function parseHeader(block: Buffer, pax: Buffer | undefined): Header | undefined {
   try {
-    // Its lengths count bytes, and an extended attribute need not be text.
+    // The pax header is parsed as bytes, because its lengths count bytes and an extended attribute
+    // need not be text.
     const extended = pax && Pax.parseBytes(pax)
     const header = new Header(block, 0, extended)
-    // The library puts the header's own prefix before a path that is whole already.
+    // The library prepends the header's prefix field to a pax path, which is already complete.
     if (extended?.path !== undefined) header.path = extended.path
     return header.cksumValid ? header : undefined
   } catch {
@@ -175,7 +187,11 @@ function gnuSparse(header: Buffer, blocks: Blocks): Sparse {
   return { size: octal(header, REAL_SIZE_POSITION), extents: extentsOf(numbers) }
 }
 
-/** Versions 0.0 and 0.1 have the map in the pax header. Version 1.0 has it before the entry's bytes, a number on each line. */
+/**
+ * Parses the sparse map of a pax entry, or returns undefined if the file is not sparse. Versions
+ * 0.0 and 0.1 have the map in the pax header. Version 1.0 has it before the entry's bytes, with one
+ * number on each line.
+ */
 function paxSparse(pax: string, blocks: Blocks): Sparse | undefined {
   const all = (key: string): string[] =>
     Array.from(

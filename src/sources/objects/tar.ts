@@ -11,9 +11,10 @@ const FILE_TYPES: readonly TarEntry['type'][] = ['File', 'OldFile', 'ContiguousF
 const EXTENT_HEAP_BYTES = 56
 
 /**
- * Adds the entries of a tar file, which are ranges of it. Yields how many of its bytes are done.
+ * Adds the entries of an uncompressed tar file to a store, as ranges of that file. Yields the
+ * number of bytes processed so far.
  *
- * @param read reads the archive past the cache, because the entries have a cache of their own
+ * @param read reads the archive without its cache, because the entries are cached separately
  */
 export function* addTar(
   store: ArchiveStore,
@@ -32,10 +33,12 @@ export function* addTar(
 }
 
 /**
- * Adds the entries of a gzipped tar file. It can only be read from its beginning, so they are copied to a temporary file, each to the
- * position that it has in the tar file. Yields how many bytes of the archive are done.
+ * Adds the entries of a gzipped tar file to a store. Such a file can only be read from its
+ * beginning, so the entries are copied to a temporary file, each at the position that it has in the
+ * tar file. Yields the number of compressed bytes processed so far.
  *
- * @param isNeeded by key; a file that is not needed is listed, and cannot be read
+ * @param isNeeded says by key whether a file is copied. A file that is not needed is listed, but
+ * cannot be read.
  */
 export function* addGzippedTar(
   store: ArchiveStore,
@@ -53,7 +56,7 @@ export function* addGzippedTar(
     const isKept = key !== undefined && entry.size <= MAX_INT32 && isNeeded(key)
     const end = entry.stored.position + entry.stored.length
     const { path } = entry
-    // The function stays in memory for each file, so it holds neither the entry nor the key.
+    // This closure stays in memory for each file, so it captures neither the entry nor the key.
     add(store, entry, (position, length) => () => {
       if (inflater.position < end) throw cutOffError(name, path)
       if (isKept) return copy.read(position, length)
@@ -67,7 +70,7 @@ export function* addGzippedTar(
       yield inflater.inputPosition
     }
   }
-  // The checksum of gzip comes last.
+  // The rest is read too, because gzip's checksum is at the end.
   while (inflater.next(Infinity) !== undefined) yield inflater.inputPosition
 }
 

@@ -9,7 +9,7 @@ import { isZeroBytes } from '../../storage/index.ts'
 
 const OWNER_ONLY = 0o600
 
-/** What the error says if the bytes cannot be stored. */
+/** The words for the error that is thrown if the bytes cannot be stored. */
 export interface TemporaryUse {
   readonly verb: 'copy' | 'decompress'
   readonly file: string
@@ -17,9 +17,10 @@ export interface TemporaryUse {
 }
 
 /**
- * Holds a stream, or what is inflated of a compressed file. The file is unlinked at once, so it
- * goes with the process however that ends. It takes at most half of the free space, because a
- * broker may be using the same disk. Zeros are not written.
+ * A temporary file for a stream, or for the decompressed contents of a file. It is unlinked at
+ * once, so that it disappears however the process ends. It takes at most half of the free space,
+ * because a broker may be using the same disk. Buffers of only zeros are not written, and become
+ * holes.
  */
 export class TemporaryFile {
   use: TemporaryUse

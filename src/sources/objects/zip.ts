@@ -9,17 +9,27 @@ import { Inflater } from './inflater.ts'
 const STORED = 0
 const DEFLATED = 8
 
-/** A local file header: its signature, and the two lengths of what follows it before the entry's bytes. */
+/**
+ * The layout of a local file header: its size, its signature, and the positions of the lengths of
+ * the two fields between it and the entry's bytes.
+ */
 const LOCAL_HEADER = { bytes: 30, signature: 0x04034b50, nameLength: 26, extraLength: 28 }
-/** The upper half of the external attributes is the mode of Unix. */
+/**
+ * The mask for the file type in a Unix mode, which is the upper half of an entry's external
+ * attributes.
+ */
 const FILE_TYPE_BITS = 0o170000
 const SYMBOLIC_LINK = 0o120000
-/** So many deflated entries keep their place. Others begin again when they are read on. */
+/**
+ * The number of deflated entries whose decompression state is kept. Any other entry is decompressed
+ * from its beginning again when more of it is read.
+ */
 const MAX_OPEN_INFLATERS = 64
 
 /**
- * Adds the entries of a zip file from its central directory. A stored entry is a range, and a deflated one is inflated from its
- * beginning up to what is read.
+ * Adds the entries of a zip file to a store, from its central directory. An uncompressed entry is
+ * read as a range of the file. A deflated entry is decompressed from its beginning up to the bytes
+ * that are read.
  */
 export async function addZip(store: ArchiveStore, archive: Bytes): Promise<void> {
   const inflaters = new Map<ZipEntry, Inflater>()
@@ -86,7 +96,7 @@ class Reader extends yauzl.RandomAccessReader {
 
 interface Shared {
   readonly archive: Bytes
-  /** The least recently used comes first. */
+  /** The open decompressors, with the least recently used one first. */
   readonly inflaters: Map<ZipEntry, Inflater>
 }
 
