@@ -7,7 +7,10 @@ import { paint } from '../render/color.ts'
 import { wrap } from '../render/wrap.ts'
 import { printText } from './terminal.ts'
 
-/** Prints "Note: " and the text on stderr, wrapped to the width of the help. */
+/**
+ * Prints "Note: " and the text on stderr, wrapped to 80 columns unless oclif's setting has another
+ * width.
+ */
 export function printNote(text: string): void {
   printText('stderr', wrap(`Note: ${text}`, settings.columns ?? 80))
 }

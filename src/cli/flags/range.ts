@@ -185,8 +185,8 @@ export interface RangeSelection {
   readonly endTimestamp: bigint | undefined
   readonly control: boolean
   /**
-   * Whether `--skip-damaged` was given, which lets the reader correct a batch's false offsets
-   * instead of stopping.
+   * Whether `--skip-damaged` was given. The reader then includes a damaged batch if only its size
+   * or its base offset is wrong, and exactly one value fits.
    */
   readonly corrects: boolean | undefined
   readonly maxDecompressedBytes: number | undefined

@@ -16,9 +16,9 @@ const MAX_WARM_UP_BYTES = 64 * 1024 * 1024
  */
 const MIN_PACED_WARM_UP_BYTES = 16 * 1024 * 1024
 /**
- * The number of log bytes between two checkpoints of a loop, at which it updates the progress line,
- * lets signals be handled and checks its time limit. Appends with fsync are slow, so the appending
- * loop checks more often than the reading one.
+ * The number of log bytes between two checks in a loop, at which it updates the progress line, lets
+ * signals be handled and tests its time limit. Appends with fsync are slow, so the appending loop
+ * checks more often than the reading one.
  */
 const LOOK_UP_APPENDING_BYTES = 64 * 1024
 const LOOK_UP_WALKING_BYTES = 1024 * 1024
