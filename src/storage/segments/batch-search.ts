@@ -1,3 +1,8 @@
+/**
+ * Finds the next intact batch after damage in a `.log` file, by testing each byte position for a
+ * plausible header and a correct checksum. `LogWalk` (storage/segments/log-walk.ts) uses it to
+ * continue past damage.
+ */
 import { crc32, crc32c } from '../../base/bytes/checksum.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -21,37 +26,44 @@ import type { OpenFile } from '../files/file-system.ts'
 import { isZeroBytes } from '../files/zeros.ts'
 
 const WINDOW_BYTES = 256 * 1024
-/** The first window is small: most damage is small, and there may be much of it. */
+/**
+ * The size of the first read. It is small because most damaged ranges are short, and a file may
+ * have many of them.
+ */
 const FIRST_WINDOW_BYTES = 4096
 const CRC_BYTES = 4
-/** A null key and a null value. */
+/** The size of the two length fields of a legacy message with a null key and a null value. */
 const LEGACY_LENGTHS_BYTES = 8
-/** A magic 0 message without key and value. */
+/** The size of the smallest batch, which is a magic 0 message without key and value. */
 const LEAST_BATCH_BYTES = LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES
 const SIZE_BYTES = 4
-/** Zeros are searched in blocks of this size. */
+/** Runs of zeros are skipped in blocks of this size. */
 const PROBE_BYTES = 1024
 
-/** Which offsets a batch may begin with, both included. */
+/** The range of the offsets with which a batch may begin. Both ends are included. */
 export interface OffsetBounds {
   readonly first: bigint
   readonly last: bigint
 }
 
 /**
- * How many bytes of checksums may still be computed in vain: hostile bytes look like a large batch at every
- * position. Below 0 a search stops. One budget serves all searches in a file.
+ * The number of bytes over which searches may still compute checksums. It bounds the work on
+ * hostile bytes that look like a large batch at every position. A search stops once it is below 0.
+ * One budget serves all searches in a file.
  */
 export interface SearchBudget {
   bytes: number
 }
 
-/** The budget for a file of `fileBytes`: a few times its size. */
+/** Returns the budget for a file of `fileBytes` bytes, which is a few times its size. */
 export function searchBudget(fileBytes: number): SearchBudget {
   return { bytes: 4 * fileBytes + 16 * 1024 * 1024 }
 }
 
-/** Whether a header of a batch that ends at or before `end` could begin at `position` of a file. */
+/**
+ * Whether the bytes at `position` of a file are a plausible header of a batch that ends at or
+ * before `end`. The checksum is not verified.
+ */
 export function mayBeBatch(
   file: OpenFile,
   position: number,
@@ -66,7 +78,10 @@ export function mayBeBatch(
   return plausibleSize(bytes, 0, end - position, bounds) !== undefined
 }
 
-/** The size that the header at `at` claims, if the header is possible with `remaining` bytes from there to the end. */
+/**
+ * Returns the size that the header at `at` claims, or undefined if the header is not plausible.
+ * `remaining` is the number of bytes from there to the end of the file.
+ */
 function plausibleSize(
   bytes: Buffer,
   at: number,
@@ -117,13 +132,16 @@ export function hasRightCrc(file: OpenFile, position: number, end: number, magic
   return crc === expected
 }
 
-/** The same for a batch in memory. */
+/** Like {@link hasRightCrc}, for a batch in memory. */
 function isRightInMemory(batch: Buffer, magic: number): boolean {
   const { stored, from, sum } = checksumOf(magic)
   return batch.length > from && sum(batch.subarray(from)) === batch.readUInt32BE(stored)
 }
 
-/** Where a batch stores its checksum, and what it covers. */
+/**
+ * Returns, for a magic, the position of the stored checksum, the position from which it covers the
+ * batch, and its function.
+ */
 function checksumOf(magic: number): {
   readonly stored: number
   readonly from: number
@@ -136,7 +154,10 @@ function checksumOf(magic: number): {
 
 let buffers: readonly [window: Buffer, scratch: Buffer] | undefined
 
-/** Memory that each search uses again: searches are synchronous and never overlap. */
+/**
+ * Returns the two buffers that all searches share, which is safe because searches are synchronous
+ * and never overlap.
+ */
 function searchBuffers(): readonly [window: Buffer, scratch: Buffer] {
   buffers ??= [Buffer.allocUnsafe(WINDOW_BYTES), Buffer.allocUnsafe(WINDOW_BYTES)]
   return buffers
@@ -144,27 +165,34 @@ function searchBuffers(): readonly [window: Buffer, scratch: Buffer] {
 
 /** The range to search, and what to look for. */
 export interface BatchSearch {
-  /** First byte position to examine. */
+  /** The first byte position to examine. */
   readonly from: number
-  /** The batch begins before it; `end` by default. */
+  /** The batch must begin before this position; `end` by default. */
   readonly to?: number
-  /** The batch ends at or before it. */
+  /** The batch must end at or before this position. */
   readonly end: number
   readonly bounds: OffsetBounds
   readonly budget: SearchBudget
 }
 
-/** What a search found. */
+/** The result of {@link findNextBatch}. */
 export interface SearchResult {
-  /** Byte position of the next batch; undefined if there is none, or the budget did not reach to it. */
+  /**
+   * The byte position of the next batch, or undefined if there is none or the budget ran out before
+   * it.
+   */
   readonly found: number | undefined
-  /** Byte position up to which was searched; `end` unless the search stopped early or found a batch. */
+  /**
+   * The byte position that the search reached. It is `end`, unless the search stopped early or
+   * found a batch.
+   */
   readonly searchedTo: number
 }
 
 /**
- * The next batch after damage: the first position with a possible magic, size, offset and other header fields and the right
- * checksum. Examines every byte; runs of zeros, in which no size field fits, are passed at the speed of memory.
+ * Finds the next batch after damage: the first position with a plausible magic, size, offset and
+ * other header fields, and a correct checksum. Every position is examined, except that runs of
+ * zeros, which hold no valid size field, are skipped at the speed of memory.
  */
 export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult {
   const { from, end, to = end, bounds, budget } = search
@@ -217,7 +245,9 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): SearchResult
   return { found: undefined, searchedTo: end }
 }
 
-/** How many bytes from `at` on are zero, in whole blocks. */
+/**
+ * Returns the length of the run of zeros from `at` on, counted in whole blocks of `PROBE_BYTES`.
+ */
 function zeroBytesAt(bytes: Buffer, at: number): number {
   let end = at
   while (end + PROBE_BYTES <= bytes.length && isZeroBytes(bytes.subarray(end, end + PROBE_BYTES))) {

@@ -1,34 +1,49 @@
+/**
+ * The read path of a Fetch request, behind `Log.read`. It finds the byte range of a segment that
+ * begins with an offset, and for `read_committed` the aborted transactions in that range. No
+ * records are copied.
+ */
 import { CorruptBatchError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import type { LogSegment, LogSlice } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import { ABORTED_TXN_LAYOUT } from './txn-index.ts'
 
-/** A read lists its aborted transactions in one step. Of a segment with more it gives {@link DENSE_BYTES}, where Kafka has no bound. */
+/**
+ * A segment with more aborted transactions than this is "dense". A read lists its aborted
+ * transactions in a single step, so a `read_committed` read of a dense segment is limited to
+ * {@link DENSE_BYTES}. Kafka has no such limit.
+ */
 const MANY_ABORTED_TXNS = 10_000
 const DENSE_BYTES = 1024 * 1024
 
-/** An offset with the place of its batch; a place is missing if the offset lies in no segment. */
+/**
+ * An offset with the segment and the byte position of its batch. Those two are absent if they have
+ * not been looked up, or the offset lies in no segment.
+ */
 export interface OffsetMetadata {
   readonly offset: bigint
   readonly segmentBaseOffset?: bigint | undefined
-  /** Byte position in the segment. */
+  /** The byte position in the segment. */
   readonly position?: number | undefined
 }
 
-/** An aborted transaction as consumers learn of it. */
+/** An aborted transaction, as a Fetch response lists it. */
 export interface AbortedTransaction {
   readonly producerId: bigint
   readonly firstOffset: bigint
 }
 
-/** The answer to a read: bytes of one segment, beginning with a whole batch, perhaps ending in a part of one. */
+/**
+ * The result of a read: a byte range of one segment, which begins at the start of a batch and may
+ * end inside one.
+ */
 export interface FetchData {
   readonly fetchOffset: OffsetMetadata
-  /** Undefined if there is nothing to read. */
+  /** The byte range, or undefined if there is nothing to read. */
   readonly slice: LogSlice | undefined
-  /** Not even the first batch is complete. */
+  /** Whether the size limit is too small for even the first batch. */
   readonly firstEntryIncomplete: boolean
-  /** Given for reads that stop at the last stable offset. */
+  /** The aborted transactions that overlap the range. They are given only for `read_committed`. */
   readonly abortedTransactions?: readonly AbortedTransaction[] | undefined
 }
 
@@ -36,13 +51,16 @@ export interface FetchParams {
   readonly segments: LogSegments
   readonly startOffset: bigint
   readonly maxBytes: number
-  /** At least the first batch, whatever its size. */
+  /** Whether the first batch is returned whole, even if it exceeds `maxBytes`. */
   readonly minOneMessage: boolean
-  /** Reading stops below it. */
+  /** The offset at which the read stops, which is excluded. */
   readonly upperBound: OffsetMetadata
   readonly logEndOffset: OffsetMetadata
   readonly includeAbortedTxns: boolean
-  /** See {@link LogSegment.translateOffset}. */
+  /**
+   * Whether a compressed legacy message is decompressed to find its base offset. See
+   * {@link LogSegment.translateOffset}.
+   */
   readonly unpacks: boolean
 }
 
@@ -76,7 +94,10 @@ export function fetch(params: FetchParams): FetchData {
   return { fetchOffset: logEndOffset, slice: undefined, firstEntryIncomplete: false }
 }
 
-/** Compaction may leave thousands without a batch. Their indexes stay closed. */
+/**
+ * Returns the next segment that is not empty. Compaction may leave thousands of empty ones, whose
+ * indexes must not all be opened.
+ */
 function nextFilled(segments: LogSegments, after: LogSegment): LogSegment | undefined {
   let segment = segments.higher(after.baseOffset)
   while (segment?.size === 0) segment = segments.higher(segment.baseOffset)
@@ -92,7 +113,10 @@ function empty(fetchOffset: OffsetMetadata, includeAbortedTxns: boolean): FetchD
   }
 }
 
-/** Where reading this segment must stop; undefined if the bound does not determine it. */
+/**
+ * Returns the byte position at which reading this segment must stop, or undefined if nothing may be
+ * read, because the bound lies in an earlier segment or has no position.
+ */
 function endPosition(segment: LogSegment, upperBound: OffsetMetadata): number | undefined {
   const { segmentBaseOffset, position } = upperBound
   if (segmentBaseOffset === undefined) return undefined
@@ -130,8 +154,9 @@ function readSegment(
 }
 
 /**
- * The place of the batch that holds `offset`, with the offset where that batch begins; at the log end, the place after
- * the last batch. Without a place if the offset lies outside the log.
+ * Returns the base offset, segment and byte position of the batch that holds `offset`. For the log
+ * end offset, that is the position after the last batch. An offset beyond the log is returned
+ * without segment and position.
  */
 export function locateOffset(
   segments: LogSegments,
@@ -173,7 +198,11 @@ function abortedTransactions(
   }))
 }
 
-/** The offset after the whole batches of a read, in a dense segment whose index may be missing, sparse or far behind. */
+/**
+ * Finds the offset after the whole batches of a read by scanning their headers. This is done only
+ * in a dense segment whose offset index may be missing, sparse or far behind, and otherwise the
+ * result is undefined.
+ */
 function walkedEnd(segment: LogSegment, { fetchOffset, slice }: FetchData): bigint | undefined {
   if (segment.waypoints === undefined || segment.txnIndex.entries <= MANY_ABORTED_TXNS)
     return undefined
@@ -195,8 +224,9 @@ function walkedEnd(segment: LogSegment, { fetchOffset, slice }: FetchData): bigi
 }
 
 /**
- * Aborted transactions that reach into startOffset (included) .. upperBound (excluded), from one segment on.
- * @param read what is needed of an entry
+ * Collects the aborted transactions that overlap the range from `startOffset` up to `upperBound`
+ * (excluded), from the transaction indexes of the segment `from` and its successors.
+ * @param read decodes the fields that the caller needs from an index entry
  */
 export function collectAbortedTxns<Txn>(
   segments: LogSegments,
@@ -209,7 +239,7 @@ export function collectAbortedTxns<Txn>(
   let segment: LogSegment | undefined = from
   while (segment !== undefined) {
     const result = segment.txnIndex.collectAbortedTxns(startOffset, upperBound, read)
-    // One by one: there may be more than a call takes arguments.
+    // They are pushed one by one, because there may be more than a call can take as arguments.
     for (const txn of result.abortedTxns) found.push(txn)
     if (result.isComplete) break
     segment = segments.higher(segment.baseOffset)

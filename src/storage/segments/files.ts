@@ -1,3 +1,7 @@
+/**
+ * The operations on the files of whole segments: deleting them, swapping in new ones in a
+ * crash-safe order, and splitting a segment whose offsets overflow.
+ */
 import { join } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -16,7 +20,10 @@ import type { ProducerState } from '../producers/state.ts'
 import { LogSegment, type SegmentContext } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 
-/** Renames the files of segments to `.deleted`, takes them out of the log, and removes them, in the order given. */
+/**
+ * Takes segments out of the log, renames their files to `.deleted`, and removes the files, in the
+ * given order.
+ */
 export function deleteSegments(segments: LogSegments, doomed: readonly LogSegment[]): void {
   segments.removeAll(doomed)
   for (const segment of doomed) segment.closeHandles() // all at once: nothing closes them if a rename fails
@@ -25,12 +32,18 @@ export function deleteSegments(segments: LogSegments, doomed: readonly LogSegmen
 }
 
 /**
- * Puts `created` (files ending in `.cleaned`) in the place of `replaced`, so that a crash at any step leaves either all
- * of the old or all of the new: `.cleaned` becomes `.swap` from the last segment to the first, the old files become
- * `.deleted`, `.swap` loses its suffix, the directory is flushed. One of `replaced` that is not in the log, as while it is
- * being loaded, keeps its files, as in Kafka.
- * @param syncsFolder false leaves that to the caller
- * @returns segments whose base is no longer in the log
+ * Replaces the segments `replaced` with `created`, whose files end in `.cleaned`, so that a crash
+ * at any step leaves either all old or all new segments:
+ *
+ * 1. `.cleaned` becomes `.swap`, from the last segment to the first.
+ * 2. The old files become `.deleted`, and are removed.
+ * 3. `.swap` loses its suffix.
+ * 4. The directory is synced.
+ *
+ * As in Kafka, a segment of `replaced` that is not in the log, as happens during loading, keeps its
+ * files.
+ * @param syncsDir false leaves the last step to the caller
+ * @returns the old segments whose base offsets are no longer in the log
  *
  * Kafka: storage/internals/log/LocalLog.java, replaceSegments
  */
@@ -44,20 +57,21 @@ export function replaceSegments(
   const byBase = (a: LogSegment, b: LogSegment): number => (a.baseOffset < b.baseOffset ? -1 : 1)
   const news = [...created].sort(byBase)
   const olds = replaced.filter(({ baseOffset }) => segments.get(baseOffset)).sort(byBase)
-  // Nothing else closes what is not in the log.
+  // A segment that is not in the log would be closed by nothing else.
   for (const segment of replaced) if (!segments.get(segment.baseOffset)) segment.closeHandles()
   try {
     const gone = putInPlace(segments, news, olds)
     if (syncsFolder) context.fs.syncDirectory(context.dir)
     return gone
   } catch (error) {
-    // The log is unusable now, and does not know every one of these.
+    // The log is unusable after this, and closing it would miss those of these segments that it
+    // does not list.
     for (const segment of [...news, ...replaced]) segment.closeHandles()
     throw error
   }
 }
 
-/** Both lists in the order of the log. */
+/** Performs the renames of {@link replaceSegments}. Both lists must be sorted by base offset. */
 function putInPlace(
   segments: LogSegments,
   news: readonly LogSegment[],
@@ -89,7 +103,10 @@ export function removeSegmentFiles(
   }
 }
 
-/** Lets a new segment take the place of an empty one. Its `.log` file stays: that name may be all that tells where the log ends. */
+/**
+ * Takes an empty segment out of the log, so that a new one can be opened at the same offset. Its
+ * `.log` file stays, because that name may be the only record of the log end offset.
+ */
 export function takeOutEmpty(
   { fs, dir }: SegmentContext,
   segments: LogSegments,
@@ -126,7 +143,7 @@ export function createCleanedSegment(context: SegmentContext, baseOffset: bigint
   })
 }
 
-/** How much of a segment is copied with one append. */
+/** The most bytes that a split copies with one append, unless a single batch is larger. */
 const COPY_BYTES = 1024 * 1024
 
 /**
@@ -175,7 +192,10 @@ function firstBaseOffset(segment: LogSegment, position: number): bigint {
   return batch.baseOffset
 }
 
-/** Copies batches whose offsets fit `target`; returns how many bytes. */
+/**
+ * Copies batches from the position `start` on, as long as their offsets fit `target`. Returns the
+ * number of bytes copied.
+ */
 function appendFrom(source: LogSegment, start: number, target: LogSegment): number {
   using scanner = source.scanner({ start, read: 'whole' })
   let batches: Batch[] = []

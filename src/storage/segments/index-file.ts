@@ -16,37 +16,58 @@ import { advice, kafkats } from '../../base/text/advice.ts'
 /** The default of `segment.index.bytes`. */
 export const DEFAULT_MAX_INDEX_BYTES = 10_485_760
 
-/** How much of an index is kept in memory at one place: a multiple of both entry sizes that holds the warm end whole. */
+/**
+ * The size of a window, which is a range of an index that is held in memory. It is a multiple of
+ * both entry sizes, and holds the whole warm section (`WARM_BYTES`).
+ */
 const WINDOW_BYTES = 8232
-/** Of the slots that searches step on, those of the first steps are remembered: every search begins with them. */
+/**
+ * The slots that the first steps of a binary search visit are cached, up to this many steps,
+ * because every search begins with them.
+ */
 const REMEMBERED_STEPS = 9
 const MAX_PROBES = 1 << REMEMBERED_STEPS
-/** The end of an index that a search tries first, as most readers follow the writer closely. */
+/**
+ * The size of the warm section: the end of an index, which a search tries first, because most
+ * readers follow the writer closely.
+ */
 const WARM_BYTES = 8192
-/** So many slots of either size lie in the first page of a file. */
+/** This many slots of either size lie within the first page of a file. */
 const FIRST_PAGE_SLOTS = 256
-/** The kept pages of all indexes together. That is enough for 8 GiB of small batches, and other searches read the file. */
+/**
+ * The most cached pages (see `keepPages`) of all indexes together. That is enough for 8 GiB of
+ * small batches, and other searches read the file.
+ */
 const MAX_KEPT_PAGES = 2048
 let keptPageCount = 0
 
 export interface IndexOptions {
-  /** Base offset of the segment. */
+  /** The base offset of the segment. */
   readonly baseOffset: bigint
-  /** Without it the file is never created, resized or written, and an absent one is an empty index. */
+  /**
+   * If this is false, the file is never created, resized or written, and an absent file is an empty
+   * index.
+   */
   readonly writable: boolean
-  /** `segment.index.bytes`: what a new file is preallocated to, rounded down to whole entries. */
+  /**
+   * The size to which a new file is preallocated, rounded down to whole entries:
+   * `segment.index.bytes`.
+   */
   readonly maxIndexBytes?: number
-  /** It takes more entries than fit, and keeps them at any size; Kafka refuses both. False by default. */
+  /**
+   * Whether the index accepts entries beyond its maximum size, and keeps them when it is resized to
+   * less. Kafka refuses both. False by default.
+   */
   readonly grows?: boolean
-  /** @internal A read-only index is opened as if its file were absent. */
+  /** @internal Whether a read-only index is opened as if its file were absent. */
   readonly ignoresFile?: boolean
 }
 
-/** What {@link openIndexFile} found or made, for the constructor of an index. */
+/** The result of {@link openIndexFile}, which the constructor of an index takes. */
 export interface OpenedIndex extends Required<Omit<IndexOptions, 'ignoresFile'>> {
   readonly fileSystem: FileSystem
   readonly path: string
-  /** Undefined if a read-only index is absent. */
+  /** The open file, or undefined if a read-only index is absent. */
   readonly file: OpenFile | undefined
   readonly isNew: boolean
 }
@@ -79,33 +100,41 @@ export function openIndexFile(
   return { file, ...opened }
 }
 
-/** Bytes of the file from `start` on that are in memory. */
+/** A range of the file that is held in memory. */
 interface Window {
   readonly bytes: Buffer
-  /** Position in the file of `bytes[0]`. */
+  /** The position in the file of `bytes[0]`. */
   start: number
   length: number
 }
 
-/** Where the bytes of one slot are. */
+/** The location in memory of one slot, which is the fixed-size space of one entry. */
 export interface Slot {
   readonly bytes: Buffer
   readonly at: number
 }
 
-/** The sign of (entry - target), for a search. */
+/**
+ * Compares the entry at `at` with a search's target, and returns a number with the sign of (entry -
+ * target).
+ */
 export type SlotComparison = (bytes: Buffer, at: number) => number
 
 /**
- * What the offset index and the time index have in common: fixed slots with rising keys in a file that is
- * preallocated while its segment is written, and trimmed to its entries when it is not.
+ * The base class of the offset index and the time index: fixed-size slots with rising keys, in a
+ * file that is preallocated while its segment is active, and trimmed to its entries afterwards.
  *
- * Kafka maps the file into memory; here new entries gather in `#tail` and go to the file when 8 KiB have come together,
- * on flush, on resize and on close. What is lost with the process is rebuilt by recovery, which trusts
- * an index only below the recovery point, and that only moves after a flush.
+ * Kafka maps the file into memory. Here new entries collect in `#tail`, and are written when 8 KiB
+ * have accumulated, and on flush, resize and close. Entries that are lost in a crash are rebuilt by
+ * recovery, which trusts an index only below the recovery point, and that moves only after a flush.
+ * Reads are served from `#tail` and three caches: `#pages`, `#window` and `#probes`.
  *
- * Invariants: `#writtenBytes <= sizeInBytes <= length`; the tail ends at `sizeInBytes` and holds everything not written yet;
- * the window and the kept pages end at or before `sizeInBytes`, for slots after it may be rewritten.
+ * Invariants:
+ *
+ * - `#writtenBytes <= sizeInBytes <= #length`
+ * - The tail ends at `sizeInBytes`, and holds everything that is not written yet.
+ * - The window and the kept pages end at or before `sizeInBytes`, because later slots may be
+ *   rewritten.
  *
  * Kafka: storage/internals/log/AbstractIndex.java
  */
@@ -120,17 +149,20 @@ export abstract class IndexFile {
   readonly #grows: boolean
   #file: OpenFile | undefined
   #path: string
+  /** The capacity of the index in bytes, including the unused slots. */
   #length: number
-  /** Less than `#length` after {@link reserve}. */
+  /** The actual size of the file, which is less than `#length` after {@link reserve}. */
   #fileLength: number
   #entries: number
   #writtenBytes: number
   #usedSlotsBound: number | undefined
   #tail: Window | undefined
   #window: Window | undefined
-  /** After {@link keepPages}: the pages that were read, by their number. */
+  /**
+   * The pages that were read, by their number. It is undefined unless {@link keepPages} was called.
+   */
   #pages: (Window | undefined)[] | undefined
-  /** Slots read one by one. */
+  /** The cache of single slots that searches have read, by slot number. */
   readonly #probes = new Map<number, Buffer>()
 
   protected constructor(opened: OpenedIndex, entryBytes: number) {
@@ -147,7 +179,8 @@ export abstract class IndexFile {
     const { file, isNew } = opened
     this.#length = (isNew ? undefined : file?.openedSize) ?? file?.size() ?? 0
     this.#fileLength = this.#length
-    // Every slot of an existing file counts, zeros too: a clean stop promises that it was trimmed.
+    // Every slot of an existing file counts, even one of zeros, because a clean shutdown guarantees
+    // that the file was trimmed.
     this.#entries = isNew ? 0 : Math.floor(this.#length / entryBytes)
     this.#writtenBytes = this.sizeInBytes
   }
@@ -156,13 +189,16 @@ export abstract class IndexFile {
     return this.#path
   }
 
-  /** Number of entries; in a file that was not trimmed, unused slots count. */
+  /**
+   * The number of entries. In an existing file that was not trimmed, the unused slots count too.
+   */
   get entries(): number {
     return this.#entries
   }
 
   /**
-   * A number of slots that includes the used ones of a read-only file that was not trimmed. A search within it reads few zeros.
+   * An upper bound of the number of used slots in a read-only file that was not trimmed. A search
+   * within this bound reads few zeros.
    * @internal
    */
   get usedSlotsBound(): number {
@@ -173,22 +209,22 @@ export abstract class IndexFile {
     return (this.#usedSlotsBound = Math.min(n, this.#entries))
   }
 
-  /** How many entries fit into the file. */
+  /** The number of entries that fit into the file. */
   get maxEntries(): number {
     return Math.floor(this.#length / this.#entryBytes)
   }
 
-  /** How many more entries fit before the index {@link isFull}. */
+  /** The number of entries that can be added before the index {@link isFull}. */
   get room(): number {
     return this.maxEntries - this.#entries
   }
 
-  /** Bytes that entries take. */
+  /** The number of bytes that the entries take. */
   get sizeInBytes(): number {
     return this.#entries * this.#entryBytes
   }
 
-  /** No space for another entry: time to roll the segment. */
+  /** Whether there is no space for another entry, so that the segment must roll. */
   get isFull(): boolean {
     return this.room <= 0
   }
@@ -207,7 +243,10 @@ export abstract class IndexFile {
     return relative >= 0 && relative <= MAX_OFFSET_DELTA ? relative : undefined
   }
 
-  /** The distance of an offset from the base; throws an {@link OffsetOverflowError} when no entry can hold it. */
+  /**
+   * Returns the distance of an offset from the base offset. Throws an {@link OffsetOverflowError}
+   * if no entry can hold it.
+   */
   protected relativeOffset(offset: bigint): number {
     const relative = this.#relativeOffset(offset)
     if (relative === undefined) {
@@ -219,12 +258,12 @@ export abstract class IndexFile {
     return relative
   }
 
-  /** Keeps what is read from now on in memory, for a reader that searches all over the index. */
+  /** Caches every page that is read from now on, for a reader that searches all over the index. */
   protected keepPages(): void {
     this.#pages ??= []
   }
 
-  /** Where slot `n` lies in memory, valid until the next call. */
+  /** Returns the location of slot `n` in memory, which is valid until the next call. */
   protected slot(n: number): Slot {
     if (!(n >= 0 && n < this.#entries))
       assert.fail(`slot ${n} of ${this.#entries} in ${this.#path}`)
@@ -232,7 +271,10 @@ export abstract class IndexFile {
     return { bytes, at: n * this.#entryBytes - start }
   }
 
-  /** The slots from `first` to `last` are likely to be wanted next. */
+  /**
+   * Returns a window that holds slot `n`, and reads it if necessary. The slots from `first` to
+   * `last` are likely to be needed next.
+   */
   #windowOf(n: number, first: number, last: number): Window {
     const at = n * this.#entryBytes
     return (
@@ -268,14 +310,16 @@ export abstract class IndexFile {
     const span = last - first
     const isLast = n === this.#entries - 1 && first === n
     if (isLast || (span !== Infinity && span >= perWindow)) {
-      // The last entry is all that opening a segment asks for, and a search over a wide range skips the neighbours.
+      // Read only this slot: opening a segment needs just the last entry, and a search over a wide
+      // range skips the neighbours.
       const bytes = this.#probes.get(n) ?? this.#probe(n, span)
       return { bytes, start: n * this.#entryBytes, length: this.#entryBytes }
     }
     const start = first * this.#entryBytes
-    // What is not written yet is in the tail, so a window ends where the file's entries end.
+    // Entries that are not written yet are in the tail, so a window ends where the file's entries
+    // end.
     const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
-    // It stays, so it must not be a part of the shared pool.
+    // The buffer is long-lived, so it must not be a slice of Node's shared pool.
     const old = this.#window?.bytes
     const bytes = old !== undefined && old.length >= length ? old : unpooledBuffer(length)
     this.#window = undefined // it holds nothing should reading fail half-way
@@ -287,7 +331,8 @@ export abstract class IndexFile {
     const bytes = zeroedBuffer(this.#entryBytes) // small, and must not hold on to a shared pool
     this.#read(bytes, n * this.#entryBytes, this.#entryBytes)
     if (span * MAX_PROBES >= this.#entries) {
-      // Searches of an index that grows step on other slots than before.
+      // Once the index has grown, searches visit other slots than before, so a full cache is
+      // dropped.
       if (this.#probes.size >= MAX_PROBES) this.#probes.clear()
       this.#probes.set(n, bytes)
     }
@@ -314,17 +359,23 @@ export abstract class IndexFile {
     return this.#openFile()
   }
 
-  /** Greatest slot that compares as not above the target; -1 when there is none. */
+  /**
+   * Returns the greatest slot whose entry is not above the target, or -1 if there is none. `slots`
+   * limits the search to that many slots.
+   */
   protected lowerBound(compare: SlotComparison, slots?: number): number {
     return this.#search(compare, slots).lower
   }
 
-  /** Smallest slot that compares as not below the target; -1 when there is none. */
+  /** Returns the smallest slot whose entry is not below the target, or -1 if there is none. */
   protected upperBound(compare: SlotComparison): number {
     return this.#search(compare).upper
   }
 
-  /** The search of Kafka, step by step, so that even an index with unsorted (zero) slots returns the same answer. */
+  /**
+   * Kafka's binary search, reproduced step by step, so that even an index with unsorted (zero)
+   * slots gives the same answer.
+   */
   #search(compare: SlotComparison, entries = this.#entries): { lower: number; upper: number } {
     if (entries === 0) return { lower: -1, upper: -1 }
     const probe = (n: number, first: number, last: number): number => {
@@ -350,7 +401,10 @@ export abstract class IndexFile {
     return { lower: low, upper: low === entries - 1 ? -1 : low + 1 }
   }
 
-  /** Throws if the index is full: one append, or one segment being recovered, needs more entries than fit. */
+  /**
+   * Throws if the index is full, which happens if one append, or the recovery of one segment, needs
+   * more entries than fit.
+   */
   protected requireRoom(): void {
     if (this.isFull && !this.#grows) throw this.#full()
   }
@@ -364,7 +418,8 @@ export abstract class IndexFile {
 
   /** Adds a slot after the last one and returns where to write its bytes. */
   protected appendSlot(): Slot {
-    // A message is only built if it is needed: this runs for every batch.
+    // `assert.fail` is used so that the message is built only on failure, because this runs for
+    // every batch.
     if (!this.writable) assert.fail(`${this.#path} is open for reading only`)
     if (this.#entries >= this.maxEntries) {
       if (!this.#grows) throw this.#full()
@@ -374,7 +429,7 @@ export abstract class IndexFile {
     const tail = this.#tail
     if (tail.length === WINDOW_BYTES) {
       this.#writeOut()
-      // The newer half stays: readers close to the end look there.
+      // The newer half stays in memory, because readers near the end of the log search there.
       const dropped = roundDown(WINDOW_BYTES / 2, this.#entryBytes)
       tail.bytes.copyWithin(0, dropped)
       tail.start += dropped
@@ -407,7 +462,10 @@ export abstract class IndexFile {
     this.#file = unshare(this.#fileSystem, this.#path, this.#writableFile())
   }
 
-  /** Forgets all entries after the first `entries`; the file keeps its size and what is in the freed slots. */
+  /**
+   * Drops all entries after the first `entries`. The file keeps its size, and the old bytes of the
+   * freed slots.
+   */
   protected truncateToEntries(entries: number): void {
     assert(this.writable, `${this.#path} is open for reading only`)
     assert(entries >= 0 && entries <= this.#entries, `${entries} of ${this.#entries} entries`)
@@ -424,7 +482,7 @@ export abstract class IndexFile {
     this.entriesChanged()
   }
 
-  /** Called when entries were removed, to read again what is known of the last one. */
+  /** Called after entries were removed, so that the subclass can read its last entry again. */
   protected abstract entriesChanged(): void
 
   /** Removes the entries with offsets at or above `offset`. */
@@ -442,12 +500,18 @@ export abstract class IndexFile {
     return true
   }
 
-  /** {@link resize} that leaves the file alone until the next entries are written: most logs are opened and get none. */
+  /**
+   * Like {@link resize}, but leaves the file unchanged until the next entries are written, because
+   * most opened logs get none.
+   */
   reserve(bytes: number): void {
     this.#length = this.#checkedLength(bytes)
   }
 
-  /** `bytes` rounded down to whole entries. */
+  /**
+   * Rounds `bytes` down to whole entries. Throws CorruptIndexError if the existing entries would
+   * not fit, unless the index may grow.
+   */
   #checkedLength(bytes: number): number {
     const length = roundDown(bytes, this.#entryBytes)
     if (length < this.sizeInBytes) {
@@ -464,7 +528,7 @@ export abstract class IndexFile {
     return length
   }
 
-  /** Cuts what no entry uses off the file; done on roll, on close and after recovery. */
+  /** Truncates the unused slots off the file. This is done on roll, on close and after recovery. */
   trimToValidSize(): void {
     this.resize(this.sizeInBytes)
     this.#tail = undefined // entries no longer come in often; the window serves readers
@@ -510,7 +574,9 @@ export abstract class IndexFile {
   }
 }
 
-/** The window, if it has the byte at this position of the file. */
+/**
+ * Returns `window` if it holds the byte at the position `at` of the file, and otherwise undefined.
+ */
 function holding(window: Window | undefined, at: number): Window | undefined {
   const isInside = window !== undefined && at >= window.start && at < window.start + window.length
   return isInside ? window : undefined

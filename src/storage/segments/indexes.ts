@@ -17,8 +17,9 @@ import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
 import { TransactionIndex } from './txn-index.ts'
 
 /**
- * The three indexes of a segment. An index file is opened, and made, when it is first needed; a segment that is appended
- * to has the offset and the time index.
+ * The three indexes of a segment: offset, time and transaction. Each index file is opened, and if
+ * necessary created, when it is first needed. A segment that is appended to always has the offset
+ * index and the time index.
  */
 export class SegmentIndexes {
   readonly #context: SegmentContext
@@ -27,7 +28,10 @@ export class SegmentIndexes {
   #offset: OffsetIndex | undefined
   #time: TimeIndex | undefined
   #txn: TransactionIndex | undefined
-  /** The time index gets its full size when it is opened. */
+  /**
+   * Whether the time index gets its full size when it is opened, because {@link reserveFull} has
+   * left it closed.
+   */
   #reservesTime = false
 
   constructor(context: SegmentContext, baseOffset: bigint, suffix: FileSuffix) {
@@ -64,7 +68,10 @@ export class SegmentIndexes {
     return (this.#txn = index)
   }
 
-  /** A reader does without an offset or time index that the disk does not deliver, and scans the log as it does if one is missing. */
+  /**
+   * Opens the offset or the time index. If a read-only log cannot read the file because of an I/O
+   * error, it treats the index as missing, and scans the log instead.
+   */
   #open<Index>(
     type: { open(fs: FileSystem, path: string, options: IndexOptions): Index },
     path: string,
@@ -102,9 +109,12 @@ export class SegmentIndexes {
   }
 
   /**
-   * For a rebuild that no recovery point would make the next opening repeat. The offset index has another name until all three are
-   * durable, so that opening finds it missing. Kafka trusts the empty files, and retention takes the segment for one of 1970.
-   * @param commit gives the index its name, at once or later
+   * Runs `rebuild` so that a crash cannot leave half-built indexes. This is for a segment that the
+   * next opening would not recover, because it lies below the recovery point. The offset index has
+   * another name until all three indexes are durable, so after a crash the opening finds it
+   * missing. Kafka trusts the empty files instead, and its retention then dates the segment to
+   * 1970.
+   * @param commit must call `rename`, at once or later, which gives the offset index its real name
    */
   *rebuildAtomically(rebuild: Steps<unknown>, commit: (rename: () => void) => void): Steps<void> {
     const { fs, dir } = this.#context
@@ -125,7 +135,8 @@ export class SegmentIndexes {
     try {
       yield* rebuild
     } catch (error) {
-      // After a fault of the records the files are as Kafka leaves them.
+      // If the records themselves are damaged, the rebuild is committed anyway, so that the files
+      // are as Kafka leaves them.
       const isOurs = error instanceof StorageIoError || error instanceof LossNotAcceptedError
       if (isDataError(error) && !isOurs) finish()
       throw error
@@ -133,19 +144,23 @@ export class SegmentIndexes {
     finish()
   }
 
-  /** Forgets the entries after those that are kept, as before a rebuild. */
+  /** Drops all entries except the first `kept` ones, before a rebuild. */
   reset(kept = { offsetEntries: 0, timeEntries: 0 }): void {
     this.offset.reset(kept.offsetEntries)
     this.time.reset(kept.timeEntries)
     this.txn.reset()
   }
 
-  /** Removes what points at `offset` or after it, and restores the full size of both files. */
+  /**
+   * Removes the entries at or above `offset`, and restores the full size of the offset index and
+   * the time index.
+   */
   truncateTo(offset: bigint): void {
     this.offset.truncateTo(offset)
     this.time.truncateTo(offset)
     this.txn.truncateTo(offset)
-    // Kafka leaves the removed entries in the files, where they would prove a loss after a kill.
+    // Kafka leaves the removed entries in the files, where after a crash they would be taken as
+    // proof of lost records. Trimming erases them.
     this.offset.trimToValidSize()
     this.time.trimToValidSize()
     this.#resizeToFull()
@@ -167,14 +182,17 @@ export class SegmentIndexes {
     this.time.reserve(segmentIndexBytes)
   }
 
-  /** Whether the time index need not be opened: it has the size of one that was closed. A directory that is new gets both files. */
+  /**
+   * Whether the time index exists with a plausible size for a closed one, so that it need not be
+   * opened yet. A missing file is created at once, so that a new directory has both indexes.
+   */
   #hasUsualTimeIndex(): boolean {
     const size = this.#context.fs.stat(this.#path(timeIndexFileName))?.size
     if (size === undefined || size % TIME_INDEX_ENTRY_BYTES !== 0) return false
     return size <= this.#context.config.segmentIndexBytes
   }
 
-  /** Cuts off what was preallocated of those in use. */
+  /** Trims the preallocated space off the indexes that are open. */
   trimOpened(): void {
     this.#offset?.trimToValidSize()
     this.#time?.trimToValidSize()
@@ -188,14 +206,17 @@ export class SegmentIndexes {
     for (const index of this.open()) index.flush()
   }
 
-  /** Only those in use: an index that was never used is not created just to be flushed. */
+  /**
+   * Flushes only the indexes that are open, so that an unused index is not created just to be
+   * flushed.
+   */
   flushOpened(): void {
     this.#offset?.flush()
     this.#time?.flush()
     this.#txn?.flush()
   }
 
-  /** The files got another suffix. */
+  /** Updates the paths after the files were renamed to another suffix. */
   updateSuffix(suffix: FileSuffix): void {
     this.#suffix = suffix
     this.#offset?.updatePath(this.#path(offsetIndexFileName))
@@ -203,7 +224,7 @@ export class SegmentIndexes {
     this.#txn?.updatePath(this.#path(txnIndexFileName))
   }
 
-  /** Closes the files as they are. */
+  /** Closes the files without writing or trimming them. */
   closeHandles(): void {
     this.#offset?.closeHandle()
     this.#time?.closeHandle()

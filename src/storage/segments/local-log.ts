@@ -26,7 +26,10 @@ export class LocalLog {
     readonly segments: LogSegments
     readonly logEndOffset: bigint
     readonly recoveryPoint: bigint
-    /** Where the last segment's valid part ends, if that may lie before the end of the file. */
+    /**
+     * The byte position at which the last segment's valid part ends, if that may be before the end
+     * of the file.
+     */
     readonly logEndPosition?: number | undefined
   }) {
     this.context = params.context
@@ -44,17 +47,20 @@ export class LocalLog {
     return last
   }
 
-  /** The log end offset with its place. */
+  /** The log end offset, with its segment and byte position. */
   get logEnd(): OffsetMetadata {
     return this.#logEnd
   }
 
-  /** Everything below it is on disk as far as this log has seen to it. */
+  /** The offset below which all records have been flushed to disk. */
   get recoveryPoint(): bigint {
     return this.#recoveryPoint
   }
 
-  /** While it stays the same, an offset stands for the same record. */
+  /**
+   * The number of truncations so far. While it stays the same, each offset refers to the same
+   * record.
+   */
   get truncationCount(): number {
     return this.#truncationCount
   }
@@ -73,14 +79,17 @@ export class LocalLog {
     if (this.#recoveryPoint < offset) this.#recoveryPoint = offset
   }
 
-  /** An offset with the place of its batch, as {@link locateOffset} finds it. */
+  /**
+   * Returns the base offset, segment and byte position of the batch that holds `offset`. See
+   * {@link locateOffset}.
+   */
   locate(offset: bigint): OffsetMetadata {
     return locateOffset(this.segments, offset, this.#logEnd)
   }
 
   /**
-   * Where a new segment would begin: at the log end, or at `expectedNextOffset` if that is larger. Throws
-   * InvalidArgumentError if a segment with data begins there or later already.
+   * Returns the base offset for a new segment: the log end offset, or `expectedNextOffset` if that
+   * is larger. Throws InvalidArgumentError if a segment with data already begins there or later.
    */
   rollBase(expectedNextOffset: bigint): bigint {
     const { offset } = this.#logEnd
@@ -94,9 +103,11 @@ export class LocalLog {
   }
 
   /**
-   * Closes the active segment and opens a new one at `base`; an empty active one that begins there is replaced. The old
-   * one is flushed first: a new file after a segment that lost its end would leave a hole in the log.
-   * @param leavesIndexes to a later flush, as far as a recovery would rebuild them
+   * Finishes the active segment, and opens a new one at `base`. An empty active segment that begins
+   * there is replaced. The old segment is flushed first, because a new file after a segment that
+   * lost its end in a crash would leave a hole in the log.
+   * @param defersIndexSync whether the indexes are left to a later flush, as far as a recovery
+   * would rebuild them
    */
   roll(base: bigint, leavesIndexes = false): void {
     const active = this.activeSegment
@@ -113,17 +124,23 @@ export class LocalLog {
     this.updateLogEndOffset(this.#logEnd.offset)
   }
 
-  /** Then no recovery looks at the active segment once there is another after it. */
+  /**
+   * Whether the recovery point is at the log end. Recovery then skips the active segment once
+   * another follows it, so its indexes must be durable before a roll.
+   */
   get #isFlushed(): boolean {
     return this.#recoveryPoint >= this.#logEnd.offset
   }
 
-  /** Returns the files that a {@link roll} with `leavesIndexes` syncs, with all written to them that it would write. */
+  /**
+   * Returns the files that a {@link roll} with `defersIndexSync` would sync, after writing to them
+   * all that the roll would write. The caller can then sync them in the background.
+   */
   prepareRoll(): readonly OpenFile[] {
     const active = this.activeSegment
     if (active.size === 0) return []
     if (this.#isFlushed) {
-      // Its indexes are full from now on, so whoever appends next rolls.
+      // This trims the indexes, which then count as full, so the next append rolls.
       active.onBecomeInactiveSegment()
       return active.filesToFlush()
     }
@@ -137,8 +154,10 @@ export class LocalLog {
   }
 
   /**
-   * Removes every batch that reaches `offset` or beyond, from the end on: whenever that is cut short, the rest is a log
-   * without a hole. Returns the segments that went whole.
+   * Removes every batch that reaches `offset` or beyond. It works from the end backwards, so that
+   * an interruption leaves a log without a hole. Returns the segments that were deleted whole.
+   * @param largest the largest timestamp that remains in the last segment, if the caller has found
+   * it in advance
    */
   truncateTo(offset: bigint, largest?: TimestampOffset): readonly LogSegment[] {
     const doomed = this.segments.all.filter(({ baseOffset }) => baseOffset > offset)
@@ -148,7 +167,10 @@ export class LocalLog {
     return doomed
   }
 
-  /** {@link truncateTo} where a segment begins. It is replaced: a large file is removed faster than it is cut. */
+  /**
+   * Like {@link truncateTo}, for the base offset of a segment. That segment is deleted and created
+   * again, because removing a large file is faster than truncating it.
+   */
   truncateToBase(base: bigint): readonly LogSegment[] {
     const doomed = this.segments.range(base)
     this.#deleteFromEnd(doomed)
@@ -159,13 +181,14 @@ export class LocalLog {
 
   /**
    * Removes everything and starts again, empty, at `offset`.
-   * @param formerStart the segments that end below it go first, because a kill must not leave a log that ends before
-   * its start
+   * @param previousStart the log start offset until now. The segments that end below it are deleted
+   * first, because a crash must not leave a log that ends before its start.
    */
   truncateFullyAndStartAt(offset: bigint, formerStart: bigint): void {
     const { all } = this.segments
     const at = all.findLastIndex(({ baseOffset }) => baseOffset < formerStart)
-    // The end only orders the deletions, and a bad sector must not keep a replica from discarding its segments.
+    // The segment's end only decides the order of the deletions, and a bad sector must not keep a
+    // replica from discarding its segments.
     const reaches = (bestEffort(() => all[at]?.readNextOffset()) ?? formerStart) >= formerStart
     const below = all.slice(0, Math.max(0, reaches ? at : at + 1))
     this.#deleteFromEnd([...all.slice(below.length), ...below.toReversed()])
@@ -181,8 +204,8 @@ export class LocalLog {
   }
 
   /**
-   * fsync of the segments with data in recoveryPoint .. `offset` (excluded), and of the directory if
-   * one of them is new; then `offset` is the recovery point.
+   * Syncs the segments with data from the recovery point up to `offset` (excluded), and the
+   * directory if one of them is new. `offset` then becomes the recovery point.
    */
   flushUpTo(offset: bigint): void {
     if (offset <= this.#recoveryPoint) return
@@ -194,7 +217,10 @@ export class LocalLog {
     this.raiseRecoveryPoint(offset)
   }
 
-  /** A flush opens the indexes of what it flushes, and indexes in use are trimmed on close. */
+  /**
+   * Opens the indexes that a flush would open. Closing trims only the open indexes, so this makes
+   * it leave the same files as after a flush.
+   */
   openUnflushedIndexes(): void {
     for (const segment of this.segments.range(this.#recoveryPoint)) segment.openIndexes()
   }
@@ -207,7 +233,7 @@ export class LocalLog {
     for (const segment of this.segments.all) segment.close({ sync: unflushed.has(segment) })
   }
 
-  /** Closes the files as they are. */
+  /** Closes the files without writing, trimming or syncing them. */
   closeHandles(): void {
     for (const segment of this.segments.all) segment.closeHandles()
   }

@@ -24,7 +24,10 @@ export class LogFile {
     this.#size = size
   }
 
-  /** Throws StorageIoError, also for a file above 2^31-1 bytes. */
+  /**
+   * Opens the file, and creates it unless the context is read-only. Throws StorageIoError if that
+   * fails, or if the file has more than 2^31-1 bytes.
+   */
   static open(context: SegmentContext, path: string, preallocate: boolean): LogFile {
     const file = context.fs.open(path, context.readOnly ? 'read' : 'create')
     try {
@@ -53,17 +56,23 @@ export class LogFile {
     this.#path = path
   }
 
-  /** Replaces the file by a copy if it has another hard link. Taking back this writer's own zeros or failed write needs no copy. */
+  /**
+   * Replaces the file with a copy if it has another hard link, so that changes do not affect the
+   * other link. Removing this writer's own preallocated zeros or failed write needs no copy.
+   */
   unshare(): void {
     this.#file = unshare(this.#fs, this.#path, this.#file)
   }
 
-  /** Bytes of batches. */
+  /** The number of bytes that the batches take. */
   get size(): number {
     return this.#size
   }
 
-  /** Writes `bytes` after the last batch, or nothing: what was written before the disk was full is cut off again. */
+  /**
+   * Writes `bytes` after the last batch, completely or not at all. If the write fails, such as on a
+   * full disk, the part that was written is truncated.
+   */
   append(bytes: Buffer): void {
     const position = this.#size
     try {
@@ -75,7 +84,7 @@ export class LogFile {
     this.#size = position + bytes.length
   }
 
-  /** The same for several, with as few calls as possible. */
+  /** Like {@link append}, for several buffers, with as few system calls as possible. */
   appendAll(parts: readonly Buffer[]): void {
     const position = this.#size
     const [only] = parts
@@ -92,7 +101,10 @@ export class LogFile {
     for (const { length } of parts) this.#size += length
   }
 
-  /** Durably: if the cut were lost in a power failure, old bytes could follow newer batches as if they belonged there. */
+  /**
+   * Truncates the file at `position`, and syncs it. If the truncation were lost in a power failure,
+   * old bytes could follow newer batches as if they belonged there.
+   */
   cut(position: number): void {
     this.unshare()
     this.file.truncate(position)
@@ -100,15 +112,15 @@ export class LogFile {
     this.file.sync()
   }
 
-  /** Cuts off what was preallocated. */
+  /** Truncates the preallocated space after the last batch. */
   trim(): void {
     if (this.file.size() > this.#size) this.file.truncate(this.#size)
   }
 
   /**
-   * Keeps the batches below `position` and cuts whatever the file holds after them.
-   * @param beforeCut called with the number of bytes about to be cut
-   * @returns bytes cut off
+   * Keeps the batches below `position`, and truncates whatever the file holds after them.
+   * @param beforeCut called with the number of bytes that are about to be removed
+   * @returns the number of bytes removed
    */
   keepUpTo(position: number, beforeCut: (bytes: number) => void): number {
     const excess = this.file.size() - position
@@ -122,23 +134,26 @@ export class LogFile {
     return excess
   }
 
-  /** Takes `position` as the end of the batches, and leaves the file as it is. */
+  /** Treats `position` as the end of the batches, without changing the file. */
   leaveOutFrom(position: number): void {
     this.#size = position
   }
 
-  /** A scanner from a position on, up to the last batch by default; the caller closes it. */
+  /** Opens a scanner, which by default ends after the last batch. The caller must close it. */
   scanner(options: {
     readonly start?: number
     readonly end?: number
     readonly read: 'whole' | 'buffered' | 'headers'
-    /** The path for errors. */
+    /** The file's name in error messages. */
     readonly name: string
   }): BatchScanner {
     return new BatchScanner(this.file, { end: this.#size, owner: this, ...options })
   }
 
-  /** Walks the headers of batches from a position until `visit` returns `stop`; returns where the walk ended. */
+  /**
+   * Calls `visit` with the header of each batch from a position on, until it returns `stop`.
+   * Returns the position of that batch, or else the position after the last one.
+   */
   scan(
     from: { readonly start: number; readonly readTo?: number; readonly name: string },
     visit: (batch: Batch, position: number, scanner: BatchScanner) => 'stop' | undefined,

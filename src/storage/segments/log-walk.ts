@@ -1,3 +1,9 @@
+/**
+ * Reads a `.log` file that may be damaged, and accounts for every byte as an intact batch, a
+ * damaged batch or an unreadable range. Unlike `BatchScanner`, which stops at damage as Kafka does,
+ * it continues at the next intact batch. Commands such as `verify`, `dump` and `read` are built on
+ * it.
+ */
 import { basename } from 'node:path'
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -30,39 +36,53 @@ import {
 import { FROM_REPLICA_HINT } from './loss-hints.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** Of a key and a value that are both null. */
+/** The size of the two length fields of a legacy message with a null key and a null value. */
 const LEGACY_LENGTHS_BYTES = 8
 const OFFSET_BYTES = 8
 const CRASH_HINT = advice`a crash or "preallocate" leaves such an end; ${kafkats('recover')} truncates it, as a broker does`
 const endHint = (isTail: boolean): Advice => (isTail ? CRASH_HINT : FROM_REPLICA_HINT)
 
-/** A file has nothing but zeros from the error's position on. `preallocated.ts` tells whether that is damage. */
+/**
+ * The error for a file that has only zeros from the error's position on. That need not be damage,
+ * because the segment may be preallocated.
+ */
 export class ZerosError extends CorruptBatchError {}
 
-/** What is wrong at a position at which a batch should begin. */
+/** The problem at a position where a batch should begin. */
 export interface LogProblem {
   /**
-   * `size`: the size is too small for a batch. `magic`: the format is unknown. `crc`: the checksum differs.
-   * `incomplete`: fewer bytes are left than the batch needs. `given-up`: there is too much damage to search on.
+   * The kind of the problem.
+   *
+   * - `size`: the size field is too small for a batch.
+   * - `magic`: the format is unknown.
+   * - `crc`: the checksum does not match.
+   * - `incomplete`: fewer bytes are left than the batch needs.
+   * - `given-up`: there is too much damage to continue the search.
    */
   readonly kind: 'size' | 'magic' | 'crc' | 'incomplete' | 'given-up'
   readonly error: CorruptBatchError
 }
 
-/** A batch; its checksum is right if the walk checks checksums. Valid until the next call. */
+/**
+ * A batch without a known problem. Its checksum is correct if the walk checks checksums. It is
+ * valid until the next call of the walk.
+ */
 export interface IntactBatch {
   readonly kind: 'batch'
   readonly batch: Batch
-  /** Byte position in the file. */
+  /** The byte position of the batch in the file. */
   readonly position: number
 }
 
-/** A batch whose size can be believed, because a batch can begin where it ends, but not its contents. */
+/**
+ * A batch with damaged contents. Its size can be trusted, because the file ends or another batch
+ * can begin where it ends.
+ */
 export interface DamagedBatch {
   readonly kind: 'damaged'
   readonly batch: Batch
   readonly position: number
-  /** Byte position after it. */
+  /** The byte position after the batch. */
   readonly end: number
   readonly problem: LogProblem
 }
@@ -71,47 +91,66 @@ export interface DamagedBatch {
 export interface UnreadableRange {
   readonly kind: 'unreadable'
   readonly position: number
-  /** Byte position after the range. */
+  /** The byte position after the range. */
   readonly end: number
   readonly problem: LogProblem
   /**
-   * What follows: `batch` at `end`. Otherwise the range reaches to the end of the file: `zeros`: it consists of them;
-   * `nothing`: the range holds no intact batch; `unknown`: the search stopped at {@link searchedTo}.
+   * How the range ends. Except with `batch`, it reaches to the end of the file.
+   *
+   * - `batch`: an intact batch follows at `end`.
+   * - `zeros`: the range consists of zeros.
+   * - `nothing`: the range holds no intact batch.
+   * - `unknown`: the search stopped at {@link searchedTo}.
    */
   readonly next: 'batch' | 'zeros' | 'nothing' | 'unknown'
   readonly searchedTo: number
-  /** It is what a writer leaves that has died or is still writing: the last segment ends in zeros, or inside a batch. */
+  /**
+   * Whether the range is a torn tail, as a writer leaves it that has crashed or is still writing:
+   * the last segment ends in zeros, or inside a batch.
+   */
   readonly isTail: boolean
 }
 
 export type LogEvent = IntactBatch | DamagedBatch | UnreadableRange
 
 export interface LogWalkOptions {
-  /** Byte position of the first batch; 0 by default. */
+  /** The byte position of the first batch; 0 by default. */
   readonly start?: number
-  /** Byte position after the last byte to read; the file's size by default. */
+  /** The byte position after the last byte to read; the file's size by default. */
   readonly end?: number
-  /** Name for errors; the file's path by default. */
+  /** The file's name in error messages; its path by default. */
   readonly name?: string
-  /** `checked`: every checksum is computed. `headers`: only headers are read, and believed. */
+  /**
+   * With `checked`, every checksum is verified. With `headers`, only the headers are read, and they
+   * are trusted.
+   */
   readonly read: 'checked' | 'headers'
-  /** At most so many bytes are read at once, unless a batch has more; 1 MiB by default. */
+  /** The most bytes that are read at once, unless a batch is larger; 1 MiB by default. */
   readonly readAheadBytes?: number | undefined
-  /** Which offsets the next batch may begin with; asked after damage. */
+  /** Returns the offsets with which the next batch may begin. It is called only after damage. */
   readonly bounds: () => OffsetBounds
-  /** Whether another segment follows, so that an incomplete end means lost records; asked after damage. */
+  /**
+   * Returns whether another segment follows, in which case an incomplete end means lost records. It
+   * is called only after damage.
+   */
   readonly isFollowed?: () => boolean
-  /** Believe the size of every batch, as Kafka's own tools do. */
+  /**
+   * Whether the size field of every batch is trusted, even that of a damaged one, as in Kafka's own
+   * tools.
+   */
   readonly trustSizes?: boolean
 }
 
 /**
- * Walks the batches of one `.log` file that may be damaged, from byte to byte: what it returns covers the file without a
- * gap. After damage it continues at the next intact batch. All searches share one budget, so that the work stays within a
- * few times the size of the file whatever the bytes are; when the budget is used up, the rest of the file is one unreadable range.
- * Memory is 1 MiB, and the batch for which {@link whole} is called. Close it.
+ * Walks through one `.log` file that may be damaged. The events that it returns cover the file
+ * without a gap, and after damage it continues at the next intact batch.
  *
- * This is the one place that tells a clean end, a torn tail and damage apart.
+ * All searches for a next batch share one budget, so that the work stays within a few times the
+ * size of the file whatever the bytes are. When the budget is used up, the rest of the file is one
+ * unreadable range. The walk takes 1 MiB of memory, plus the batch for which {@link whole} is
+ * called. The caller must close it.
+ *
+ * This is the one place that distinguishes a clean end, a torn tail and damage.
  */
 export class LogWalk {
   readonly #file: OpenFile
@@ -141,12 +180,15 @@ export class LogWalk {
     })
   }
 
-  /** Byte position that the next event begins at. */
+  /** The byte position at which the next event begins. */
   get position(): number {
     return this.#scanner.position
   }
 
-  /** Damage has used up the budget, so the rest of the file counts as unreadable. */
+  /**
+   * Whether damage has used up the search budget, so that the rest of the file counts as
+   * unreadable.
+   */
   get hasGivenUp(): boolean {
     return this.#budget.bytes < 0
   }
@@ -156,7 +198,7 @@ export class LogWalk {
     this.#scanner.seek(position)
   }
 
-  /** The batch returned last, with all its bytes. */
+  /** Returns the batch that the walk returned last, with all its bytes. */
   whole(batch: Batch): Batch {
     return this.#scanner.whole(batch)
   }
@@ -175,8 +217,8 @@ export class LogWalk {
   }
 
   /**
-   * Goes to the next batch, and returns whether that is intact. If not, {@link fault} says what is there. For an intact batch of
-   * magic 2 it creates no event, no view of the batch and no bigint.
+   * Moves to the next batch, and returns whether it is intact. If not, {@link fault} says what is
+   * there. For an intact batch of magic 2 it creates no event, no view of the batch and no bigint.
    */
   advance(): boolean {
     const { position } = this.#scanner
@@ -188,7 +230,10 @@ export class LogWalk {
     return true
   }
 
-  /** Passes intact batches that were read already, as long as `take` returns true. {@link advance} judges whatever stops it. */
+  /**
+   * Consumes the intact batches that are already in the buffer, as long as `take` returns true. The
+   * next {@link advance} examines whatever stopped it.
+   */
   passBuffered(take: (batch: RecordBatch) => boolean): void {
     if (!this.hasGivenUp) this.#scanner.passBuffered(take)
   }
@@ -198,17 +243,23 @@ export class LogWalk {
     return (this.#batch ??= this.#scanner.current())
   }
 
-  /** Byte position of the last intact batch; -1 before the first. */
+  /** The byte position of the last intact batch, or -1 before the first. */
   get batchPosition(): number {
     return this.#batchPosition
   }
 
-  /** What {@link advance} has found in place of an intact batch; undefined at a clean end. */
+  /**
+   * The damage that {@link advance} has found instead of an intact batch, or undefined at a clean
+   * end.
+   */
   get fault(): DamagedBatch | UnreadableRange | undefined {
     return this.#fault
   }
 
-  /** {@link advance} as an event; undefined at the end. */
+  /**
+   * Moves on like {@link advance}, and returns what it found as an event. Returns undefined at the
+   * end.
+   */
   next(): LogEvent | undefined {
     if (!this.advance()) return this.#fault
     return { kind: 'batch', batch: this.batch, position: this.#batchPosition }
@@ -241,7 +292,10 @@ export class LogWalk {
     return { kind: 'crc', error: crcMismatch(crc, computed, batch.place) }
   }
 
-  /** Skips a batch with a problem: to where it claims to end, or to the next intact one if that claim is false. */
+  /**
+   * Skips a batch that has a problem: to where it claims to end, or to the next intact batch if
+   * that claim is false.
+   */
   #pass(batch: Batch, position: number, problem: LogProblem): DamagedBatch | UnreadableRange {
     const end = position + batch.sizeInBytes
     if (this.#options.trustSizes === true) {
@@ -270,17 +324,19 @@ export class LogWalk {
   }
 
   /**
-   * The size of a damaged batch may be wrong, and still lead to the start of another batch. Then intact batches with the
-   * offsets between the two are in between.
+   * Searches the range that a damaged batch claims for an intact batch, and returns its position. A
+   * wrong size field may happen to lead to the start of a later batch, and would then hide the
+   * intact batches in between.
    */
   #hiddenBatch(position: number, end: number): number | undefined {
     const bounds = this.#options.bounds()
     const next = this.#offsetAt(end)
     const last = next === undefined || next > bounds.last ? bounds.last : next - 1n
-    // The batch has at least one offset of its own; how many its header claims may be as wrong as its size.
+    // The damaged batch has at least one offset of its own. The number that its header claims may
+    // be as wrong as its size.
     const first = bounds.first + 1n
     if (first > last) return undefined
-    // It begins before the claimed end, and may reach over it.
+    // A hidden batch begins before the claimed end, and may reach beyond it.
     return findNextBatch(this.#file, {
       from: position + 1,
       to: end,
@@ -297,7 +353,11 @@ export class LogWalk {
     return bytes.readBigInt64BE()
   }
 
-  /** @param problem undefined if the file ends before the batch does */
+  /**
+   * Searches for the next intact batch after `position`, continues the walk there, and returns the
+   * bytes in between as an unreadable range.
+   * @param problem undefined if the file ends before the batch does
+   */
   #unreadable(position: number, problem: LogProblem | undefined): UnreadableRange {
     const { end } = this
     if (isZero(this.#file, position, end)) {
@@ -336,14 +396,21 @@ export class LogWalk {
     }
   }
 
-  /** A false size makes the end of a file look incomplete too. Then the last batch is whole, or the one before it is not. */
+  /**
+   * Whether the incomplete batch at `position` is a torn tail. A damaged size field makes the end
+   * of a file look incomplete too. In that case either the last batch has a correct checksum up to
+   * the end of the file, or the batch before it has a wrong one.
+   */
   #isTorn(position: number): boolean {
     if (this.#options.isFollowed?.() === true || this.#holdsBatch(position, this.end)) return false
     const isUnchecked = this.#options.read === 'headers' && this.#batchEnd === position
     return !isUnchecked || this.#holdsBatch(this.#batchPosition, position)
   }
 
-  /** Whether a range has the checksum that it begins with, whatever size it claims. */
+  /**
+   * Whether a range matches the checksum in the header at its start, whatever size that header
+   * claims.
+   */
   #holdsBatch(position: number, end: number): boolean {
     if (end - position < LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES) return false
     const magic = zeroedBuffer(1)
@@ -405,7 +472,10 @@ export class LogWalk {
 
 export type WalkRange = Pick<LogWalkOptions, 'read' | 'start' | 'end' | 'isFollowed' | 'trustSizes'>
 
-/** A walk over one `.log` file by itself. Close it. */
+/**
+ * Opens a walk over one `.log` file without a log around it. The bounds of the offsets come from
+ * the file's name and the last intact batch. The caller must close it.
+ */
 export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
   const walk: LogWalk = new LogWalk(file, {
     ...options,
@@ -414,13 +484,16 @@ export function openWalk(file: OpenFile, options: WalkRange): LogWalk {
   return walk
 }
 
-/** Where the good batches of a segment end. */
+/** The byte position and the offset at which the intact batches of a segment end. */
 export interface GoodEnd {
   readonly position: number
   readonly nextOffset: bigint
 }
 
-/** The first event of a walk with checksums that begins after the good batches; undefined if no bytes follow them. */
+/**
+ * Returns the first event, with checksums verified, after the intact batches of a segment. Returns
+ * undefined if no bytes follow them.
+ */
 export function eventAfter(
   file: OpenFile,
   { position: start, nextOffset: first }: GoodEnd,
@@ -432,12 +505,15 @@ export function eventAfter(
   return walk.next()
 }
 
-/** Whether an event is what a writer leaves that has died or is still writing. */
+/** Whether an event is a torn tail, as a writer leaves it that has crashed or is still writing. */
 export function isTornTail(event: LogEvent): event is UnreadableRange {
   return event.kind === 'unreadable' && event.isTail
 }
 
-/** The header is read again, so that a walk without damage need not look at any offset. */
+/**
+ * Returns the possible offsets of the batch after the one at `batchPosition`. That header is read
+ * again here, so that a walk without damage need not decode any offset.
+ */
 function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
   let first = offsetOfFileName(basename(file.path)) ?? 0n
   if (batchPosition >= 0) {
@@ -448,7 +524,10 @@ function boundsAfter(file: OpenFile, batchPosition: number): OffsetBounds {
   return { first, last: first + BigInt(MAX_OFFSET_DELTA) }
 }
 
-/** What makes a header impossible whatever its checksum. */
+/**
+ * Returns the problem that makes a header invalid whatever its checksum, or undefined if it has
+ * none.
+ */
 export function headerProblem(batch: Batch): LogProblem | undefined {
   const { magic, sizeInBytes } = batch
   if (magic < 0 || magic > MAGIC_VALUE_V2) {

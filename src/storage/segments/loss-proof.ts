@@ -1,3 +1,8 @@
+/**
+ * Detects lost records from a partition's own files. A gap in the offsets is normal after
+ * compaction, but an index or a producer snapshot that names offsets which no segment holds can
+ * prove that they were lost. `Log` uses this to throw instead of silently skipping them.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { countWhile, firstAbove } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -25,17 +30,25 @@ import { type GoodEnd, isTornTail, type LogEvent } from './log-walk.ts'
 import { judgeEnd, judgeGap, UNKNOWN_GAP } from './loss-rules.ts'
 import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
 
-/** What the names in a partition directory show beside its segments. */
+/** The evidence in the file names of a partition directory. */
 export interface ProvingFiles {
-  /** The base offsets of the segments that have an offset index and no log, rising. */
+  /**
+   * The base offsets of the segments that have an offset index but no `.log`, in ascending order.
+   */
   readonly lostSegments: readonly bigint[]
   /** The offset of the newest producer snapshot. The log once ended there. */
   readonly newestSnapshot?: bigint | undefined
-  /** A writer has the log, or has died with it. */
+  /**
+   * Whether the partition's lock file exists, so that a writer has the log open or has crashed with
+   * it.
+   */
   readonly isLocked?: boolean
 }
 
-/** Offsets that a log's own files name, and that no segment has. Both ends are included. */
+/**
+ * A range of offsets that a log's own files name, but that no segment holds. Both ends are
+ * included.
+ */
 export interface ProvenLoss {
   readonly firstOffset: bigint
   readonly lastOffset: bigint
@@ -44,11 +57,15 @@ export interface ProvenLoss {
   readonly message: string
 }
 
-/** @param logStartOffset the stored one; the segments below it were deleted on purpose */
+/**
+ * Extracts the evidence from the names in a partition directory.
+ * @param logStartOffset the stored log start offset; the segments below it were deleted on purpose
+ */
 export function provingFilesIn(names: readonly string[], logStartOffset = 0n): ProvingFiles {
   const offsetsOf = (suffix: string): bigint[] => offsetsOfFiles(names, suffix)
   const bases = offsetsOf(LOG_SUFFIX)
-  // Retention and compaction rename a log before its indexes.
+  // Retention and compaction rename a `.log` before its indexes, so a `.log.deleted` explains an
+  // index too.
   const known = new Set([...bases, ...offsetsOf(LOG_SUFFIX + DELETED_SUFFIX)])
   const isDeleted = (base: bigint): boolean =>
     (firstAbove(bases, base) ?? MAX_INT64) <= logStartOffset
@@ -62,14 +79,19 @@ export function provingFilesIn(names: readonly string[], logStartOffset = 0n): P
 }
 
 /**
- * Gathers what the indexes and the newest snapshot of a partition show of lost offsets, and asks `loss-rules.ts`. The
- * commands give the same rules more facts, in `sources/losses`.
+ * Gathers the evidence of lost offsets from a partition's indexes and newest snapshot, and lets
+ * storage/segments/loss-rules.ts judge it. The commands give the same rules more facts
+ * (sources/losses).
  */
 export class LossProof {
   readonly #fs: FileSystem
   readonly #dir: string
   readonly #newestSnapshot: bigint | undefined
-  /** Undefined while a writer's lock is there: a power cut can bring back the snapshots and indexes from before a truncation. */
+  /**
+   * The offset at which the log was last closed, from its newest snapshot. It is undefined while
+   * the lock file exists, because a power failure can bring back the snapshots and indexes from
+   * before a truncation.
+   */
   readonly #closedAt: bigint | undefined
   #lostSegments: readonly bigint[]
 
@@ -81,7 +103,11 @@ export class LossProof {
     this.#lostSegments = files.lostSegments
   }
 
-  /** Looks at a gap, whose end is excluded. @param segment the one before it, unless only whole lost segments matter */
+  /**
+   * Returns the proven loss, if any, in the gap from `from` up to `to`, which is excluded.
+   * @param segment the base offset of the segment before the gap; without it, only the loss of
+   * whole segments is found
+   */
   findInGap(from: bigint, to: bigint, segment?: bigint): ProvenLoss | undefined {
     if (from >= to) return undefined
     const isOwn = segment !== undefined && this.#lastNamed(segment, to) >= from
@@ -94,7 +120,12 @@ export class LossProof {
     return this.#loss(indexed ?? from, { first, last: to - 1n }, `offsets ${first} to ${to - 1n}`)
   }
 
-  /** Looks at the offsets after the last segment. @param after what follows its good batches */
+  /**
+   * Returns the proven loss, if any, of offsets after the last segment, whose base offset is
+   * `segment`.
+   * @param after whatever follows that segment's intact batches, or undefined if the file ends
+   * there
+   */
   findLaterEnd(segment: bigint, end: GoodEnd, after: LogEvent | undefined): ProvenLoss | undefined {
     const { position, nextOffset } = end
     const lost = this.#lostSegments.findLast(
@@ -130,7 +161,10 @@ export class LossProof {
     return { ...loss, file: pathIn(this.#dir, logFileName(segment)), message }
   }
 
-  /** Removes the indexes of the lost segments that a writer's log has left behind, so that they prove nothing. */
+  /**
+   * Removes the indexes of those lost segments that a writer's retention or truncation has put
+   * outside the log, so that they no longer prove a loss.
+   */
   removeIndexes(isOutside: (base: bigint) => boolean): void {
     for (const base of this.#lostSegments.filter(isOutside)) {
       for (const name of [offsetIndexFileName, timeIndexFileName, txnIndexFileName])
@@ -140,8 +174,9 @@ export class LossProof {
   }
 
   /**
-   * Whether the last batch follows a gap only because its base offset is damaged, which no checksum
-   * covers. It would then end where the log was closed if it began at `expectedOffset`.
+   * Whether the last batch follows a gap only because its base offset, which no checksum covers, is
+   * damaged. The sign is that the batch would end exactly where the log was closed if it began at
+   * `expectedOffset`.
    */
   isMovedUp(
     segment: bigint,
@@ -150,22 +185,30 @@ export class LossProof {
   ): boolean {
     const rightEnd = expectedOffset + batch.lastOffset - batch.baseOffset + 1n
     if (batch.baseOffset <= expectedOffset || rightEnd !== this.#newestSnapshot) return false
-    // A truncation inside a batch leaves a gap and a snapshot too, and a writer continues there.
+    // A truncation inside a batch also leaves a gap and a snapshot, and a writer may have appended
+    // this batch there.
     const mayBeNew =
       this.#closedAt === undefined || this.#isWrittenSinceClosing(segment, batch.maxTimestamp)
     if (mayBeNew && !this.#hasTimeEntry(segment, batch.maxTimestamp, rightEnd - 1n)) return false
-    // That writer may have closed the log since the names were listed.
+    // List the directory again, because that writer may have closed the log since the first
+    // listing.
     return offsetsOfFiles(this.#fs.list(this.#dir), SNAPSHOT_SUFFIX).at(-1) === rightEnd
   }
 
-  /** Closing trims the time index of a segment, after it has added the largest timestamp. */
+  /**
+   * Whether a segment was written to after it was closed. Closing adds the largest timestamp to the
+   * time index and trims it, so an untrimmed index or a larger `timestamp` shows a later write.
+   */
   #isWrittenSinceClosing(segment: bigint, timestamp: bigint): boolean {
     const path = pathIn(this.#dir, timeIndexFileName(segment))
     const isOpen = ifIntact(() => endsInZeroSlot(this.#fs, path, TIME_INDEX_ENTRY_BYTES))
     return isOpen === true || (this.#lastTime(segment)?.timestamp ?? timestamp) < timestamp
   }
 
-  /** Whether a time index, trimmed or not, has an entry. The entry that closing has added stays when a writer reopens the log. */
+  /**
+   * Whether a time index, trimmed or not, has this entry. The entry that closing has added stays
+   * when a writer reopens the log.
+   */
   #hasTimeEntry(baseOffset: bigint, timestamp: bigint, offset: bigint): boolean {
     const path = pathIn(this.#dir, timeIndexFileName(baseOffset))
     const hasEntry = (index: TimeIndex): boolean => {
@@ -180,7 +223,10 @@ export class LossProof {
     return readIndex(open, hasEntry) === true
   }
 
-  /** A writer may have changed the names while they were listed, so they are asked for again, in the order in which it changes them. */
+  /**
+   * Checks again that a segment has an index but no `.log`. A writer may have renamed files during
+   * the listing, so the names are tested in the order in which it renames them.
+   */
   #lacksLog(base: bigint): boolean {
     const has = (name: string): boolean => this.#fs.exists(pathIn(this.#dir, name))
     const suffixes = [SWAP_SUFFIX, '', DELETED_SUFFIX] as const
@@ -189,7 +235,10 @@ export class LossProof {
     )
   }
 
-  /** The highest offset below a bound that the indexes of a segment name; -1 if there is none. */
+  /**
+   * Returns the highest offset under `below` that the indexes of a segment name, or -1 if there is
+   * none.
+   */
   #lastNamed(baseOffset: bigint, below = MAX_INT64): bigint {
     const newest = this.#lastTime(baseOffset)
     const isUsed = newest !== undefined && newest.timestamp > 0n && newest.offset < below
@@ -223,7 +272,10 @@ export class LossProof {
   }
 }
 
-/** An index that is missing or damaged proves nothing. */
+/**
+ * Opens an index, reads from it and closes it. Returns undefined for an index that is missing or
+ * damaged, which proves nothing.
+ */
 function readIndex<Index extends { close(): void }, Entry>(
   open: () => Index,
   read: (index: Index) => Entry,

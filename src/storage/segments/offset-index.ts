@@ -16,13 +16,14 @@ export const OFFSET_INDEX_ENTRY_BYTES = 8
 
 export interface OffsetPosition {
   readonly offset: bigint
-  /** Byte position in the `.log`. */
+  /** The byte position in the `.log`. */
   readonly position: number
 }
 
 /**
- * Invariants: offsets strictly rise; each is within 2^31-1 of the base offset; `entries <= maxEntries`.
- * Opened with {@link OffsetIndex.open}; who opens it closes it.
+ * The offset index of a segment. Its offsets strictly rise, each is within 2^31-1 of the base
+ * offset, and `entries <= maxEntries`. Open it with {@link OffsetIndex.open}, and close it
+ * afterwards.
  */
 export class OffsetIndex extends IndexFile {
   #lastOffset: bigint
@@ -43,7 +44,7 @@ export class OffsetIndex extends IndexFile {
     }
   }
 
-  /** Offset of the last entry; the base offset when there is none. */
+  /** The offset of the last entry, or the base offset if there is none. */
   get lastOffset(): bigint {
     return this.#lastOffset
   }
@@ -57,15 +58,17 @@ export class OffsetIndex extends IndexFile {
     }
   }
 
-  /** @internal The position of {@link entry}. */
+  /** @internal Returns only the byte position of entry `n`, which needs no bigint. */
   positionOf(n: number): number {
     const { bytes, at } = this.slot(n)
     return int32At(bytes, at + 4)
   }
 
   /**
-   * The entry with the greatest offset not above `target`; base offset and position 0 when there is none.
-   * @param mayBeUntrimmed as a crash or a running broker leaves the file: its unused slots would draw every search to position 0
+   * Returns the entry with the greatest offset that is not above `target`, or the base offset with
+   * position 0 if there is none.
+   * @param mayBeUntrimmed whether the file may end in unused slots, as after a crash or under a
+   * running broker; those would otherwise draw every search to position 0
    */
   lookup(target: bigint, mayBeUntrimmed = false): OffsetPosition {
     const slot = this.#slotAtOrBelow(target, mayBeUntrimmed)
@@ -73,8 +76,8 @@ export class OffsetIndex extends IndexFile {
   }
 
   /**
-   * The number of the entry that {@link lookup} finds, or -1. It is for a reader of scattered offsets, so the index keeps the
-   * pages that it reads.
+   * Returns the number of the entry that {@link lookup} finds, or -1. This is for a reader of
+   * scattered offsets, so the index caches the pages that it reads.
    * @internal
    */
   findScattered(target: bigint): number {
@@ -83,7 +86,8 @@ export class OffsetIndex extends IndexFile {
   }
 
   #slotAtOrBelow(target: bigint, mayBeUntrimmed = false): number {
-    // Numbers compare faster; what lies outside int32 compares alike with every entry.
+    // Numbers compare faster than bigints. Rounding does no harm, because a value outside int32
+    // compares the same way with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
     const isUntrimmed = mayBeUntrimmed && this.#lastOffset === this.baseOffset
     return this.lowerBound(
@@ -94,8 +98,9 @@ export class OffsetIndex extends IndexFile {
   }
 
   /**
-   * An entry whose batch starts at or after `start.position + fetchBytes`: its offset lies outside the range that
-   * is read, though it need not be the smallest such. Undefined when the index does not reach that far.
+   * Returns an entry whose batch starts at or after `start.position + fetchBytes`. Its offset lies
+   * outside the fetched range, though it need not be the smallest such offset. Returns undefined if
+   * the index does not reach that far.
    */
   fetchUpperBoundOffset(start: OffsetPosition, fetchBytes: number): OffsetPosition | undefined {
     const end = start.position + fetchBytes

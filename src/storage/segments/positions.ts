@@ -1,3 +1,7 @@
+/**
+ * Translates offsets to byte positions in a segment. Where the offset index cannot be relied on,
+ * the searches remember positions that they have passed, called waypoints, as an index in memory.
+ */
 import { CorruptBatchError, CorruptIndexError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
@@ -9,10 +13,15 @@ import type { OffsetIndex } from './offset-index.ts'
 import type { LogFile } from './log-file.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** An offset index is sparse if it has fewer entries than one for so many bytes. */
+/**
+ * An offset index counts as sparse if it has less than one entry for this many bytes of the log.
+ */
 const SPARSE_BYTES = 2 * 1024 * 1024
 
-/** How many batch headers a walk reads in one step. It is also the distance between waypoints. */
+/**
+ * The number of batch headers that a scan reads in one step. It is also the number of batches
+ * between two waypoints.
+ */
 export const HEADERS_PER_STEP = 1000
 
 export interface BatchPosition {
@@ -27,7 +36,7 @@ export type VisitHeader = (
   scanner: BatchScanner,
 ) => 'stop' | undefined
 
-/** What a search needs of a segment. */
+/** The parts of a segment that a search needs. */
 interface SearchedSegment {
   readonly baseOffset: bigint
   readonly size: number
@@ -37,11 +46,15 @@ interface SearchedSegment {
   scanner(options: { readonly start: number; readonly read: 'headers' }): BatchScanner
 }
 
-/** Finds the byte position of an offset in a segment: by the offset index, and from there by walking the headers of batches. */
+/**
+ * Finds the byte position of an offset in a segment: first in the offset index, and from there by
+ * scanning the batch headers.
+ */
 export class SegmentPositions {
   readonly #segment: SearchedSegment
   readonly #log: LogFile
   #waypoints: Waypoints | undefined
+  /** The callback that records waypoints for appended batches. */
   #passAppended: ReturnType<Waypoints['passing']> | undefined
 
   constructor(segment: SearchedSegment, log: LogFile) {
@@ -49,7 +62,10 @@ export class SegmentPositions {
     this.#log = log
   }
 
-  /** Undefined unless the segment is read-only or its offset index is sparse. */
+  /**
+   * The segment's waypoints. They are undefined unless the segment is read-only or its offset index
+   * is sparse.
+   */
   get waypoints(): Waypoints | undefined {
     const segment = this.#segment
     const { size } = segment
@@ -59,7 +75,10 @@ export class SegmentPositions {
     return areNeeded ? (this.#waypoints ??= new Waypoints()) : undefined
   }
 
-  /** With a large `index.interval.bytes` the appends set the waypoints, because no walk would keep up with a busy producer. */
+  /**
+   * Records waypoints during appends if `index.interval.bytes` is large, because no search would
+   * keep up with a busy producer.
+   */
   noteAppended(batch: Batch, position: number, indexIntervalBytes: number): void {
     if (indexIntervalBytes < SPARSE_BYTES) return
     this.#passAppended ??= (this.#waypoints ??= new Waypoints()).passing(batch.lastOffset)
@@ -75,7 +94,10 @@ export class SegmentPositions {
     return this.#log.scan({ start, name: this.#segment.logPath }, visit)
   }
 
-  /** See `LogSegment.translateOffset`. */
+  /**
+   * Finds the first batch whose last offset is at or above `offset`. See
+   * `LogSegment.translateOffset`.
+   */
   find(offset: bigint, unpacks: boolean): BatchPosition | undefined {
     let found: BatchPosition | undefined
     const { waypoints } = this
@@ -92,17 +114,17 @@ export class SegmentPositions {
     return found
   }
 
-  /** {@link find} by {@link searchAsKafka}. */
+  /** Like {@link find}, but with Kafka's own search, {@link searchAsKafka}. */
   findAsKafka(offset: bigint): BatchPosition | undefined {
-    // A log that may be damaged is not decompressed to examine it.
+    // A read-only log may be damaged, so its batches are not decompressed just to find an offset.
     if (this.#segment.isReadOnly) return this.find(offset, false)
     const start = Math.max(this.#positionFor(offset), 0)
     return searchAsKafka(offset, (visit) => this.#scan(start, visit))
   }
 
   /**
-   * Byte position from which on to look for `offset`.
-   * @throws CorruptIndexError if the index has a negative one, which Kafka refuses, too
+   * Returns the byte position at which a scan for `offset` starts.
+   * @throws CorruptIndexError if the index has a negative position, which Kafka refuses too
    */
   indexedPosition(offset: bigint): number {
     const position = this.#positionFor(offset)
@@ -114,7 +136,11 @@ export class SegmentPositions {
     })
   }
 
-  /** Read-only, an index entry must fit the log to be believed; otherwise it may be anything, even negative. */
+  /**
+   * Returns the position at which a scan for `offset` starts. A read-only segment uses an index
+   * entry only if it agrees with the log. A writable one trusts the entry, so the result may be
+   * anything, even negative.
+   */
   #positionFor(offset: bigint): number {
     const readOnly = this.#segment.isReadOnly
     const entry = this.#segment.offsetIndex.lookup(offset, readOnly)
@@ -130,7 +156,8 @@ export class SegmentPositions {
     try {
       const readTo = position + RECORD_BATCH_OVERHEAD
       this.#log.scan({ start: position, readTo, name: this.#segment.logPath }, (batch) => {
-        // before 4.1 an entry held the last offset of the whole append call, which may lie a few batches on
+        // Before Kafka 4.1, an entry held the last offset of the whole append, which may be a few
+        // batches later.
         fits =
           batch.magic <= 2 &&
           batch.lastOffset <= lastOffset &&
@@ -145,18 +172,21 @@ export class SegmentPositions {
 }
 
 /**
- * The batch that holds `offset` or follows it. Base offsets decide, the last offset only of the batch before. That costs one more
- * header, and in a log with other offsets than it should have it finds another batch. Old batches are decompressed.
+ * Finds the batch that holds `offset` or follows it, as Kafka does. The search compares base
+ * offsets, and looks at the last offset only of the preceding batch. That costs one more header,
+ * and in a log with damaged offsets it can find another batch than `find` does. Legacy batches are
+ * decompressed.
  *
  * Kafka: common/record/FileRecords.java, searchForOffsetFromPosition
- * @param scan walks the headers from where the search begins
+ * @param scan visits the headers from the position at which the search begins
  */
 function searchAsKafka(
   offset: bigint,
   scan: (visit: VisitHeader) => void,
 ): BatchPosition | undefined {
   let found: BatchPosition | undefined
-  // Of the batch before, in pieces: this runs for every batch between two index entries.
+  // The preceding batch is kept in separate variables and not in an object, because this runs for
+  // every batch between two index entries.
   let positionBefore = -1
   let sizeBefore = 0
   let baseBefore = 0n
@@ -188,16 +218,22 @@ function searchAsKafka(
 
 interface Waypoint {
   readonly position: number
-  /** No batch that was passed on the way to it ends above this. */
+  /** The highest last offset of the batches that were scanned on the way to this position. */
   readonly lastOffset: bigint
 }
 
-/** Places that searches have passed in a segment whose offset index may be missing, sparse or far behind. */
+/**
+ * Positions that earlier searches have passed, which shorten later searches in a segment whose
+ * offset index may be missing, sparse or far behind.
+ */
 export class Waypoints {
-  /** By position. */
+  /** The waypoints, sorted by position. */
   readonly #all: Waypoint[] = []
 
-  /** Byte position from which on to look for `offset`; 0 if none is known. */
+  /**
+   * Returns the byte position at which a scan for `offset` can start, or 0 if no waypoint precedes
+   * it.
+   */
   positionFor(offset: bigint): number {
     return this.#before(offset)?.position ?? 0
   }
@@ -206,7 +242,11 @@ export class Waypoints {
     return this.#all.findLast(({ lastOffset }) => lastOffset < offset)
   }
 
-  /** For one search for `offset`. @returns takes each batch that it passes, and says whether a step is over */
+  /**
+   * Returns a callback for one search for `offset`, to be called with each batch that the search
+   * passes. After every `HEADERS_PER_STEP` batches it adds a waypoint and returns true, which is
+   * when a stepwise search should yield.
+   */
   passing(offset: bigint): (batch: Batch, position: number) => boolean {
     let count = 0
     let lastOffset = this.#before(offset)?.lastOffset ?? -1n
@@ -220,7 +260,10 @@ export class Waypoints {
     }
   }
 
-  /** Walks to `offset`, so that a search for it is quick afterwards. Without a step if it is so already. */
+  /**
+   * Scans up to `offset` in steps and sets waypoints, so that a search for it is quick afterwards.
+   * It does not yield if that search is quick already.
+   */
   *approach(
     segment: Pick<SearchedSegment, 'scanner'> & Pick<SegmentPositions, 'indexedPosition'>,
     offset: bigint,

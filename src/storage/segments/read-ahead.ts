@@ -2,29 +2,40 @@ import { KafkatsError } from '../../base/errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { PAGE_BYTES } from '../files/io-buffer.ts'
 
-/** One request to a disk takes about as long as so many bytes, so larger batches are always skipped. */
+/**
+ * There is no read-ahead over batches larger than this, because one request to a disk takes about
+ * as long as reading this many bytes.
+ */
 const MAX_BATCH_BYTES = 128 * 1024
-/** A lookup ends before this hop. Each later probe is four times as far, up to the longest interval. */
+/**
+ * The hop at which the scan first probes whether the file is cold. A lookup of one offset ends
+ * before it. Each later probe is four times as far, up to the longest interval.
+ */
 const FIRST_PROBE_HOP = 4
 const PROBE_GROWTH = 4
 const MAX_PROBE_INTERVAL_HOPS = 256
-/** The first read is small, because the walk may end soon. */
+/** The size of the first read-ahead. It is small because the scan may end soon. */
 const FIRST_READ_BYTES = 128 * 1024
-/** After so many bytes the walk probes again, because the rest may be in the page cache. */
+/**
+ * After reading this many bytes ahead the scan probes again, because the rest of the file may be in
+ * the page cache.
+ */
 const COLD_BYTES = 32 * 1024 * 1024
 
 /**
- * Reads ahead for a walk that hops from header to header. The kernel reads ahead only for a reader
- * that skips no page, so on a cold disk each hop would wait for a request of its own.
+ * Reads ahead for a `BatchScanner` that hops from header to header, and skips the records in
+ * between. The kernel reads ahead only for a reader that skips no page, so for a file that is not
+ * in the page cache (a cold file), each hop would wait for a disk request of its own.
  *
- * A file is cold if Linux counts input from a disk during a hop. The duration of a hop proves
- * nothing, because a busy machine or a sandbox also slows a read from the page cache. Where nothing
- * is counted, the walk only hops.
+ * A file counts as cold if Linux reports input from a disk during a hop. The duration of a hop
+ * proves nothing, because a busy machine or a sandbox also slows a read from the page cache. Where
+ * no input is counted, the scan only hops.
  *
- * What is read ahead is discarded, so no result of the walk depends on the page cache.
+ * The bytes that are read ahead only fill the page cache and are discarded, so no result of the
+ * scan depends on them.
  */
 export class ReadAhead {
-  /** Nothing is read ahead from this position on. */
+  /** The position at which reading ahead stops. */
   readonly #end: number
   readonly #maxReadBytes: number
   #hopCount = 0
@@ -39,8 +50,9 @@ export class ReadAhead {
   }
 
   /**
-   * Reads the bytes of one hop to the start of `window`, and may overwrite the rest of it.
-   * @param batchBytes the size of the batch that the hop has skipped
+   * Reads the `length` bytes at `position` to the start of `window`, and returns how many were
+   * read. It may overwrite the rest of `window`.
+   * @param batchBytes the size of the batch that this hop has skipped
    */
   hop(
     file: OpenFile,
@@ -90,7 +102,10 @@ export class ReadAhead {
   }
 }
 
-/** Rises when the process reads from a disk. On Windows the same figure counts every read. */
+/**
+ * Returns a counter that rises when the process reads from a disk. It is always 0 outside Linux,
+ * because on Windows the same figure counts every read.
+ */
 function diskInputCount(): number {
   return process.platform === 'linux' ? process.resourceUsage().fsRead : 0
 }
