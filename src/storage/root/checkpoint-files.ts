@@ -1,3 +1,7 @@
+/**
+ * Reads the checkpoints of a log directory, and maintains its clean marker, `.kafka_cleanshutdown`,
+ * whose presence lets the next start skip recovery.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -9,7 +13,11 @@ import type { FileSystem } from '../files/file-system.ts'
 import { replaceFile } from '../files/file-operations.ts'
 import { CLEAN_SHUTDOWN_NAME, isDataRoot } from '../locks/data-root.ts'
 
-/** A missing or damaged checkpoint counts as empty, as for a broker. A failed read is thrown, because the offsets may prove a loss. */
+/**
+ * Returns the offsets of one checkpoint of a log directory by `topic-partition`. A missing or
+ * damaged file counts as empty, as it does for a broker. A failed read is thrown, because the
+ * offsets may prove that records were lost.
+ */
 export function readRootCheckpoint(
   fs: FileSystem,
   root: string,
@@ -20,9 +28,13 @@ export function readRootCheckpoint(
   return ifIntact(() => readOffsetCheckpoint(fs, path)) ?? new Map<string, bigint>()
 }
 
-/** Before the first change of a log in a locked root: a crash from here on must be one for the next opening. */
+/**
+ * Removes the clean marker, so that the next opening recovers the logs after a crash. Call it on a
+ * locked log directory, before the first change of a log.
+ */
 export function markOpen(fs: FileSystem, root: string): void {
-  // Writers of single partitions know a log directory by its checkpoints, and then respect its lock.
+  // A new directory gets an empty checkpoint. Writers of single partitions recognize a log
+  // directory by its checkpoints, and only then respect its lock.
   if (!isDataRoot(fs, root)) {
     writeOffsetCheckpoint(fs, join(root, RECOVERY_POINT_CHECKPOINT_NAME), new Map())
   }
@@ -33,8 +45,9 @@ export function markOpen(fs: FileSystem, root: string): void {
 }
 
 /**
- * After the last change of the logs: the next opening need not recover them.
- * @param brokerEpoch −1 if none was registered
+ * Writes the clean marker, so that the next opening need not recover the logs. Call it after their
+ * last change.
+ * @param brokerEpoch the broker's epoch, or −1 if it has not registered
  */
 export function markClosed(fs: FileSystem, root: string, brokerEpoch = -1n): void {
   const marker = Buffer.from(`{"version":0,"brokerEpoch":${brokerEpoch}}`)

@@ -25,36 +25,57 @@ import type { StartupState } from './startup-state.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
 const LOGS_PER_STEP = 500
-/** In the snapshots since the last recovery points. A start takes about two seconds to make them again. */
+/**
+ * The number of producers in the snapshots since the last checkpoint at which the recovery points
+ * are written early. After a crash, a start takes about two seconds to rebuild that many.
+ */
 const MAX_PRODUCERS = 250_000
 
-/** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
+/** The name of a checkpoint file, and its offsets by `topic-partition`. */
 type Checkpoint = readonly [name: string, offsets: Map<string, bigint>]
 
 /**
- * Recovery points, log starts and high watermarks of all logs of a log directory. Those that are written from time to time leave waiting for
- * the disk to other threads; what has to be written at once takes their place.
+ * Writes the checkpoints of a log directory for its `LogManager`: the recovery points, log starts,
+ * high watermarks and cleaner offsets of all logs.
+ *
+ * The periodic writes run in the background, one after the other, and other threads wait for their
+ * syncs. A synchronous write supersedes a background write of the same file that is under way.
+ *
+ * The class also tracks which partitions the files may name, because a new partition must not
+ * inherit the entries of a deleted one with the same name.
  */
 export class Checkpoints {
   readonly #fs: DescriptorPool
   readonly #root: string
   readonly #logs: ReadonlyMap<string, { readonly log: Log }>
-  /** Logs that keep what the files have of them. */
+  /** The logs that are not opened yet. They keep the entries that the files have for them. */
   readonly #waiting: WaitingLogs
-  /** Logs that keep their starts: records that were deleted must not come back with them. */
+  /**
+   * The offline logs. They keep their log starts, so that deleted records do not reappear when they
+   * come back.
+   */
   readonly #offline: ReadonlyMap<string, unknown>
   readonly #startup: StartupState
   readonly #cleaner: LogCleanerManager
-  /** Partitions that the files name, */
+  /** The partitions that the files may name. */
   #names: Set<string>
-  /** and those that they name until the next ones are on the disk. */
+  /**
+   * Further partitions that the files may name, until the running rewrite of all files is on the
+   * disk.
+   */
   #earlierNames = new Set<string>()
   #lastAside = Promise.resolve()
-  /** How often, by the name of the file. */
+  /**
+   * The number of synchronous writes of each file, by its name. A background write is dropped if
+   * this changes.
+   */
   readonly #writtenAtOnce = new Map<string, number>()
-  /** The highest recovery point that the file may have of each partition. */
+  /** The highest recovery point that the file may have for each partition. */
   #notedPoints: Map<string, bigint>
-  /** See {@link MAX_PRODUCERS}. */
+  /**
+   * The number of producers in the snapshots since the recovery points were last collected. See
+   * {@link MAX_PRODUCERS}.
+   */
   #producerCount = 0
   #isClosed = false
 
@@ -80,17 +101,23 @@ export class Checkpoints {
     this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...cleaned])
   }
 
-  /** Whether a file may have an entry for the partition. */
+  /** Whether a checkpoint may have an entry for the partition. */
   mayName(partition: string): boolean {
     return this.#names.has(partition) || this.#earlierNames.has(partition)
   }
 
-  /** Another file beside them has an entry for the partition. */
+  /**
+   * Records that a checkpoint has an entry for the partition although it is not among the logs, as
+   * the cleaner's may.
+   */
   addName(partition: string): void {
     this.#names.add(partition)
   }
 
-  /** Writes all of them; by default that of the cleaner only if it has entries. */
+  /**
+   * Writes all checkpoints synchronously. By default the cleaner's is written only if it has
+   * entries.
+   */
   write({ withCleaner } = { withCleaner: this.#cleaner.offsets.size > 0 }): void {
     this.#writeAtOnce([
       ...runToCompletion(this.#recovery()),
@@ -101,23 +128,32 @@ export class Checkpoints {
     if (withCleaner) runToCompletion(this.writeSome('cleaner', false))
   }
 
-  /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
+  /**
+   * Writes all checkpoints in the background, including the cleaner's. Afterwards no file names a
+   * partition that is gone.
+   */
   writeAllAside(): Promise<void> {
     return this.#writeAside(this.#all()).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
     })
   }
 
-  /** Writes the recovery points and log starts, or the cleaner's file, which then names no deleted logs. */
+  /**
+   * Writes either the recovery points and log starts, or the cleaner's checkpoint, which then names
+   * no deleted logs.
+   */
   *writeSome(kind: 'recovery' | 'cleaner', isAside: boolean): Steps<void> {
     const checkpoints = (): Steps<readonly Checkpoint[]> =>
       kind === 'recovery' ? this.#recovery() : this.#cleaned()
     if (!isAside) return this.#writeAtOnce(runToCompletion(checkpoints()))
-    // A write that took the place of this one may have failed.
+    // A superseded write is repeated, because the write that took its place may have failed.
     while (!this.#isClosed && !(yield* awaitInSteps(this.#writeAside(checkpoints()))));
   }
 
-  /** Changes the start of one log at once. No other thread may be writing the file. */
+  /**
+   * Changes the stored start of one log synchronously. No background write of the file may be under
+   * way.
+   */
   updateLogStart(name: string, next: OffsetUpdate): void {
     this.addName(name)
     updateCheckpoint(this.#fs, join(this.#root, LOG_START_OFFSET_CHECKPOINT_NAME), name, next)
@@ -127,7 +163,10 @@ export class Checkpoints {
     await this.#writeAside(this.#highWatermarks())
   }
 
-  /** What the log of a partition needs of them. */
+  /**
+   * Returns the operations on the checkpoints that the flusher of one partition needs
+   * (storage/flush/log-flusher.ts).
+   */
   of(name: string): RootCheckpoint {
     return {
       onSnapshot: (producerCount) => this.#onSnapshot(producerCount),
@@ -140,8 +179,9 @@ export class Checkpoints {
   }
 
   /**
-   * Lowers the offsets of a log before it loses records that count as committed. The usual
-   * truncation of a follower writes nothing, because a recovery point alone proves no loss.
+   * Lowers the checkpointed high watermark and recovery point of a log before a truncation removes
+   * committed records. Otherwise they would look like proof of a loss. The usual truncation of a
+   * follower writes nothing, because a recovery point alone proves no loss.
    */
   lowerCommitted(folder: string, endOffset: bigint): void {
     const [fs, root] = [this.#fs, this.#root]
@@ -154,31 +194,42 @@ export class Checkpoints {
     lowerEndCheckpoints(fs, { root, folder }, endOffset)
   }
 
-  /** Drops a write of the file that is under way in another thread. */
+  /** Cancels a background write of the file that is under way. */
   #supersede(name: string): void {
     this.#writtenAtOnce.set(name, (this.#writtenAtOnce.get(name) ?? 0) + 1)
   }
 
+  /**
+   * Whether the file may have a higher recovery point than the log, as after a truncation. Recovery
+   * would then skip new records.
+   */
   #isTooHigh(name: string): boolean {
     const log = this.#logs.get(name)?.log
     return log !== undefined && (this.#notedPoints.get(name) ?? 0n) > log.recoveryPoint
   }
 
-  /** Nothing if they were written for another log meanwhile. */
+  /**
+   * Returns the checkpoints that lower a log's recovery point, or none if they were written for
+   * another log meanwhile.
+   */
   *#lowered(name: string): Steps<readonly Checkpoint[]> {
     return this.#isTooHigh(name) ? yield* this.#recovery() : []
   }
 
-  /** Writes the recovery points early if a start would have to make large snapshots again. */
+  /**
+   * Writes the recovery points early if a start after a crash would have to rebuild large
+   * snapshots.
+   */
   #onSnapshot(producerCount: number): void {
     if (this.#producerCount >= MAX_PRODUCERS) return
     this.#producerCount += producerCount
-    // The next regular checkpoint reports what is wrong with the disk.
+    // A failure is ignored, because the next periodic checkpoint reports what is wrong with the
+    // disk.
     if (this.#producerCount >= MAX_PRODUCERS)
       this.#writeAside(this.#recovery()).catch(() => undefined)
   }
 
-  /** Nothing is written aside any more. */
+  /** Stops all background writes. */
   close(): void {
     this.#isClosed = true
   }
@@ -191,7 +242,10 @@ export class Checkpoints {
     }
   }
 
-  /** One after the other. @returns false if they have become needless */
+  /**
+   * Writes checkpoints in the background, after all earlier background writes.
+   * @returns false if the write was superseded, or this object was closed
+   */
   #writeAside(checkpoints: Steps<readonly Checkpoint[]>): Promise<boolean> {
     const writing = this.#lastAside.then(async () => {
       const before = new Map(this.#writtenAtOnce)
@@ -218,7 +272,10 @@ export class Checkpoints {
     return new Set(all.flatMap((named) => [...named.keys()]))
   }
 
-  /** Notes the name of each in the step in which `work` sees it: the partition may be deleted, and made again, in the next pause. */
+  /**
+   * Calls `work` for each partition, in steps, and records that the files name it. Both happen in
+   * the same step, because the partition may be deleted and created again in the next pause.
+   */
   *#each<Value>(
     named: ReadonlyMap<string, Value>,
     work?: (name: string, value: Value) => void,
@@ -256,11 +313,12 @@ export class Checkpoints {
     yield* this.#each(this.#logs, (name, { log }) => {
       points.set(name, log.recoveryPoint)
       if (!this.#isTooHigh(name)) this.#notedPoints.set(name, log.recoveryPoint)
-      // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.
+      // As in Kafka, a log start is stored only if it lies inside the first segment. Otherwise the
+      // segment's name gives it.
       const first = log.segments[0]?.baseOffset
       if (first !== undefined && log.logStartOffset > first) starts.set(name, log.logStartOffset)
     })
-    // Without a pause, so that no log is missed that goes offline or comes back.
+    // This loop does not yield, so that it misses no log that goes offline or comes back.
     for (const name of this.#offline.keys()) {
       this.#names.add(name)
       const start = this.#startup.logStarts.get(name) ?? 0n
@@ -280,6 +338,7 @@ export class Checkpoints {
   }
 }
 
+/** Runs steps with a turn of the event loop between them. */
 async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
   let step = steps.next()
   for (; step.done !== true; step = steps.next()) await nextTurn()

@@ -1,14 +1,20 @@
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { Log } from '../log/log.ts'
 
-/** Closes logs one after the other. One that fails is left as a crash would leave it. */
+/**
+ * Closes the logs of a `LogManager` one at a time, so that a broker can do other work in between. A
+ * log that fails to close is left as a crash would leave it, and its error is added to `failures`.
+ */
 export class Closing {
   readonly failures: unknown[] = []
   readonly #logs: Iterator<{ readonly log: Log }, undefined>
   readonly #readOnly: boolean
   readonly #files: DescriptorPool
 
-  /** @param files those of the logs */
+  /**
+   * @param files the file system of the logs, which replaces their many syncs by one sync of the
+   * disk
+   */
   constructor(
     logs: ReadonlyMap<string, { readonly log: Log }>,
     readOnly: boolean,
@@ -19,7 +25,7 @@ export class Closing {
     this.#readOnly = readOnly
   }
 
-  /** @returns false if none is left: then all is on the disk that was written */
+  /** Closes the next log. Returns false if none was left, after syncing all that was written. */
   next(): boolean {
     const { value } = this.#logs.next()
     if (value === undefined) {

@@ -6,18 +6,24 @@ import { asideName, DELETE_FOLDER_SUFFIX, type FolderSuffix } from '../files/nam
 import { removeTreeInSteps } from '../files/remove-tree.ts'
 import { forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/** When a directory is tried again that could not be removed. */
+/** The delay after which a failed removal of a directory is tried again. */
 const REMOVE_AGAIN_MS = 60_000n
-/** Clients choose the delay. Above this number the oldest go before their time. */
+/**
+ * The most directories that wait for their removal, because clients choose the delay. Beyond this
+ * number the oldest are removed early.
+ */
 const MAX_WAITING = 10_000
 
-/** The directories of deleted partitions in a log directory, which are removed some time later. */
+/**
+ * The directories of deleted partitions in a log directory. As in Kafka, each is first retired,
+ * which renames it to `…-delete`, and is removed after `file.delete.delay.ms`.
+ */
 export class DeletedFolders {
   readonly #fs: DescriptorPool
   readonly #root: string
   readonly #mostWaiting: number
   readonly #dueAt = new Map<string, bigint>()
-  /** Those that still have their partition's name, because the disk has refused another. */
+  /** The directories that still have their partition's name, because the rename has failed. */
   readonly #unmoved = new Set<string>()
 
   constructor(fs: DescriptorPool, root: string, mostWaiting = MAX_WAITING) {
@@ -26,18 +32,25 @@ export class DeletedFolders {
     this.#root = root
   }
 
+  /** Schedules the removal of a retired directory, at a time in milliseconds since 1970. */
   add(name: string, dueAt: bigint): void {
     this.#dueAt.set(name, dueAt)
   }
 
-  /** Renames the directory of a partition, and {@link add}s it. If that fails, it is tried again when it is due. */
+  /**
+   * Renames the directory of a partition to `…-delete`, and schedules its removal. If the rename
+   * fails, it is tried again when the removal is due.
+   */
   putAside(name: string, dueAt: bigint): void {
     this.#unmoved.add(name)
     this.add(name, dueAt)
     this.freeName(name)
   }
 
-  /** Renames the directory of a deleted partition, if {@link putAside} could not. */
+  /**
+   * Renames the directory of a deleted partition if {@link retire} could not, so that its name can
+   * be used again.
+   */
   freeName(name: string): void {
     if (!this.#unmoved.has(name)) return
     if (this.#fs.exists(join(this.#root, name))) {
@@ -56,7 +69,10 @@ export class DeletedFolders {
     }
   }
 
-  /** Removes all, with a step for each file, and ends when their space is free. Throws the first failure when all had their turn. */
+  /**
+   * Removes all directories, with a step for each file, and ends when their space is free. It tries
+   * all of them before it throws the first failure.
+   */
   removeAll(now: bigint): Steps<void> {
     return forAllInSteps(this.#dueAt.keys(), (name) => this.#freeingAtOnce(this.#remove(name, now)))
   }
@@ -67,7 +83,8 @@ export class DeletedFolders {
 
   *#remove(name: string, now: bigint): Steps<void> {
     try {
-      // Its new name follows in the same round.
+      // The rename adds the new name to `#dueAt`, and the caller's loop reaches it in the same
+      // round.
       if (this.#unmoved.has(name)) return this.freeName(name)
       yield* removeTreeInSteps(this.#fs, join(this.#root, name))
       this.#dueAt.delete(name)
@@ -78,7 +95,10 @@ export class DeletedFolders {
   }
 }
 
-/** Renames the directory of a partition that is served no more. @returns its new name, which is not yet durable */
+/**
+ * Renames the directory of a partition that is no longer served. Returns its new name, which is not
+ * durable until the log directory is synced.
+ */
 export function putAside(
   fs: FileSystem,
   root: string,

@@ -4,19 +4,24 @@ import { entriesOf, isFolder } from '../files/file-operations.ts'
 import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
-/** Log directories that belong to the broker, not to a topic. */
+/** The topics whose directories the log manager skips, because they belong to the node itself. */
 const OWN_TOPICS: readonly string[] = ['__cluster_metadata']
 
 /** A partition directory of a log directory. */
 export interface RootFolder extends PartitionFolder {
   readonly name: string
-  /** Why it is left alone: it is a link. */
+  /**
+   * The reason why the directory must stay offline, which is that it is a symbolic link. It is
+   * undefined otherwise.
+   */
   readonly refusal: NotAPartitionError | undefined
 }
 
 /**
- * The directories of a log directory that a broker's log manager takes for partitions, sorted by name.
- * @param followsLinks nothing will be written, so a link to a directory is that directory, as it is for a broker
+ * Yields the directories of a log directory that a broker's log manager takes for partitions,
+ * sorted by name. Retired directories such as `…-delete` are included, with their `suffix`.
+ * @param followsLinks whether a link to a directory counts as that directory, as it does for Kafka.
+ * It is only for a caller that writes nothing.
  */
 export function* rootFolders(
   fs: FileSystem,

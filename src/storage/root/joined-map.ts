@@ -1,4 +1,4 @@
-/** Several maps as one; a key is in one of them at most. */
+/** A live, read-only view of several maps as one. Each key must be in at most one of them. */
 export class JoinedMap<K, V> implements ReadonlyMap<K, V> {
   readonly #parts: readonly ReadonlyMap<K, V>[]
 

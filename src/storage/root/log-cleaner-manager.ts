@@ -9,33 +9,45 @@ import type { Log } from '../log/log.ts'
 import { applyRetention } from './log-maintenance.ts'
 import { tryToMarkPass } from './pass-mark.ts'
 
-/** Of the logs that are not compacted. */
+/** The number of logs that need no compaction and are skipped in one step. */
 const SKIPPED_AT_ONCE = 500
-/** Each compacted log pays for so many lines of the cleaner's checkpoint. What a crash takes of it is compacted again. */
+/**
+ * The lines of the cleaner's checkpoint that may be written for each compacted log. With many
+ * partitions the file is therefore written only after several logs. Progress that a crash loses is
+ * compacted again.
+ */
 const LINES_A_LOG = 100
+/** The longest pause before a log is tried again whose compaction found no disk space. */
 const LONGEST_PAUSE_MS = 3_600_000n
 
 interface CompactedLog {
   readonly log: Log
-  /** It can only be read. */
+  /** Set if the log can only be read, so that it is skipped. */
   readonly writeFailure?: unknown
 }
 
-/** A log that is dirty enough. */
+/** A log that is dirty enough to be compacted. */
 interface Candidate {
   readonly name: string
   readonly log: Log
   readonly dirtyRatio: number
-  /** As they were before the checkpoints were written. */
+  /**
+   * This offset and the log start are the values from before the checkpoints were written, which
+   * are therefore durable.
+   */
   readonly firstUncleanableOffset: bigint
   readonly logStartOffset: bigint
 }
 
-/** Writes the recovery points and log starts, or how far the logs are compacted. */
+/**
+ * Writes the recovery points and log starts, or the cleaner's checkpoint. With `canWait`, the write
+ * may run in the background.
+ */
 type WriteCheckpoints = (kind: 'recovery' | 'cleaner', canWait: boolean) => Steps<void>
 
 /**
- * Which logs of a log directory are compacted next, and how far each is.
+ * Chooses which logs of a log directory are compacted next, runs the cleaner on them, and tracks
+ * how far each is compacted. A pass is one run of the cleaner over one log.
  *
  * Kafka: storage/internals/log/LogCleanerManager.java
  */
@@ -44,25 +56,34 @@ export class LogCleanerManager {
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
-  /** A round throws one error, so those of further uncleanable logs wait for the next rounds. */
+  /**
+   * The errors of uncleanable logs that were not thrown yet. A call of {@link cleanDirty} throws
+   * only one, so the others wait for later calls.
+   */
   readonly #unreported: unknown[] = []
-  /** Logs whose copies found no space. Each attempt fills the disk for a moment, so the pauses double. */
+  /**
+   * The logs whose compaction found no space for its output. Each attempt fills the disk for a
+   * moment, so the pauses between attempts double.
+   */
   readonly #unfitting = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
   readonly #keepsTopic: (topic: string) => boolean
   readonly #write: WriteCheckpoints
-  /** For each log that was compacted since the cleaner's checkpoint was written: what removes the mark of its pass. */
+  /**
+   * The functions that remove the pass marks (storage/root/pass-mark.ts) of the logs that were
+   * compacted since the cleaner's checkpoint was written.
+   */
   readonly #unwritten: (() => void)[] = []
   #pass: { readonly log: Log; owesRetention: boolean } | undefined
 
   constructor(
-    /** As the checkpoint has them. */
+    /** The offsets in the cleaner's checkpoint, by `topic-partition`. */
     offsets: Map<string, bigint>,
-    /** By `topic-partition`. */
+    /** The open logs, by `topic-partition`. */
     logs: ReadonlyMap<string, CompactedLog>,
-    /** `log.cleaner.dedupe.buffer.size` of one pass. */
+    /** The `log.cleaner.dedupe.buffer.size` of one pass. */
     dedupeBufferBytes: number | undefined,
     write: WriteCheckpoints,
-    /** Tells the topics that are never cleaned. */
+    /** Returns true for a topic that must never be cleaned. */
     keepsTopic: (topic: string) => boolean = () => false,
   ) {
     this.#keepsTopic = keepsTopic
@@ -72,22 +93,25 @@ export class LogCleanerManager {
     this.#offsets = offsets
   }
 
-  /** Where the dirty part of each log begins, by `topic-partition`. */
+  /** The first dirty offset of each log, by `topic-partition`. */
   get offsets(): ReadonlyMap<string, bigint> {
     return this.#offsets
   }
 
-  /** The log was deleted. */
+  /** Forgets a log that was deleted. */
   forget(name: string): void {
     this.#offsets.delete(name)
     this.#uncleanable.delete(name)
   }
 
   /**
-   * The log is cut at an offset. What follows there is dirty, or its tombstones would expire before the values that they delete.
-   * @returns whether the checkpoint has to be written
+   * Lowers a log's cleaner offset before the log is truncated at `offset`. The records that will be
+   * appended there must count as dirty, or their tombstones would expire before the values that
+   * they delete.
    *
    * Kafka: LogCleanerManager.maybeTruncateCheckpoint
+   *
+   * @returns whether the checkpoint has to be written
    */
   lowerTo(name: string, offset: bigint): boolean {
     if ((this.#offsets.get(name) ?? 0n) <= offset) return false
@@ -96,10 +120,12 @@ export class LogCleanerManager {
   }
 
   /**
-   * Leaves retention to the end of the log's pass, which it would end each time.
-   * @returns false if the log is not being compacted
+   * Postpones a log's retention to the end of its running pass, because deleting segments would
+   * abort the pass each time.
    *
    * Kafka: LogCleanerManager.deletableLogs
+   *
+   * @returns false if the log is not being compacted
    */
   postponeRetention(log: Log): boolean {
     if (this.#pass?.log !== log) return false
@@ -108,16 +134,17 @@ export class LogCleanerManager {
   }
 
   /**
-   * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. One that fails does not stop the others, and the
-   * failure is thrown in the end; a log whose records are damaged or cannot be read is left alone from then on.
-   * @param codecs for large batches
-   * @returns their `topic-partition`
+   * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. A log
+   * that fails does not stop the others, and the failure is thrown in the end. A log whose records
+   * are damaged or cannot be read is skipped from then on.
+   * @param codecs compress and decompress large batches in another thread
+   * @returns the `topic-partition` of each compacted log
    */
   *cleanDirty(now: bigint, codecs?: BatchCodecs): Steps<readonly string[]> {
     const candidates: Candidate[] = []
     const failures: unknown[] = []
     const failed = (name: string, error: unknown): void => {
-      // It was deleted, or failed for other reasons.
+      // A closed log was deleted, or has failed for a reason that is reported elsewhere.
       if (error instanceof LogClosedError) return
       if (isTransientFailure(error)) failures.push(error)
       else {
@@ -159,7 +186,9 @@ export class LogCleanerManager {
     }
     candidates.sort((a, b) => b.dirtyRatio - a.dirtyRatio)
     const cleaned: string[] = []
-    // A recovery of compacted segments would miss the markers that have expired. An earlier start would show aborted records.
+    // The recovery points and log starts must be durable before any log is compacted. A recovery of
+    // compacted segments would miss the transaction markers that have expired, and an earlier log
+    // start would expose aborted records.
     try {
       if (candidates.length > 0) yield* this.#write('recovery', codecs !== undefined)
     } catch (error) {
@@ -200,10 +229,14 @@ export class LogCleanerManager {
     this.#unfitting.set(log, { since, nextAt: now + pauseMs })
   }
 
-  /** @returns false if something else needed the log */
+  /**
+   * Runs one pass. Returns false if it was skipped or aborted because the log has changed, or
+   * something else needed it.
+   */
   *#clean(candidate: Candidate, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
     const { name, log, firstUncleanableOffset, logStartOffset } = candidate
-    // It may have got another policy, or been truncated, while others were compacted.
+    // The log may have got another cleanup policy, or been truncated, while other logs were
+    // compacted.
     if (!log.config.compact) return false
     const checkpoint = this.#offsets.get(name)
     const { firstDirtyOffset, firstUncleanableOffset: limit } = cleanableRange(log, {

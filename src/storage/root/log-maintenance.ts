@@ -3,15 +3,19 @@ import { forAllInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Log } from '../log/log.ts'
 import type { ManagedLog } from './managed-log.ts'
 
-/** Segments that retention deletes in a step: a busy disk takes some milliseconds for each. */
+/**
+ * The most segments that retention deletes in one step. A busy disk takes some milliseconds for
+ * each.
+ */
 const DELETED_AT_ONCE = 5
 
-/** True if somebody else applies retention to the log later. */
+/** Returns true if retention must leave a log alone for now, as while the cleaner works on it. */
 type Postpone = (log: Log) => boolean
 
 /**
- * {@link Log.deleteOldSegments} in steps. A producer of expired records cannot keep it going.
- * @returns how many segments went
+ * Works as {@link Log.deleteOldSegments} in steps. It deletes at most as many segments as the log
+ * had at first, so a producer of expired records cannot keep it running.
+ * @returns the number of deleted segments
  */
 export function* applyRetention(log: Log, postpone?: Postpone): Steps<number> {
   const most = log.segments.length
@@ -26,12 +30,13 @@ export function* applyRetention(log: Log, postpone?: Postpone): Steps<number> {
 }
 
 /**
- * What is done for all logs of a log directory from time to time, in short steps. One log that fails does not stop the others: the first
- * failure is thrown when all had their turn.
+ * The periodic jobs on all logs of a log directory: flushing, retention and the expiry of
+ * producers. Each runs in short steps. A log that fails does not stop the others, and the first
+ * failure is thrown after all were tried.
  */
 export class LogMaintenance {
   readonly #logs: ReadonlyMap<string, ManagedLog>
-  /** When each log had nothing to flush for the last time. */
+  /** The time at which each log last had nothing to flush. */
   readonly #flushedMs = new WeakMap<Log, bigint>()
 
   constructor(logs: ReadonlyMap<string, ManagedLog>) {
@@ -53,8 +58,8 @@ export class LogMaintenance {
   }
 
   /**
-   * {@link applyRetention} to each.
-   * @returns how many segments went
+   * Runs {@link applyRetention} on each log.
+   * @returns the number of deleted segments
    */
   *deleteOldSegments(postpone: Postpone): Steps<number> {
     let deleted = 0
@@ -68,7 +73,10 @@ export class LogMaintenance {
     return this.#forEach((log) => log.producerState.removeExpiredProducers())
   }
 
-  /** A log that failed before was reported then. */
+  /**
+   * Runs `work` for each log that can be written. A log that is closed or has failed before is
+   * skipped, because its failure was reported then.
+   */
   #forEach(work: (log: Log) => Steps<void> | undefined): Steps<void> {
     return forAllInSteps(this.#logs.values(), function* ({ log, writeFailure }) {
       if (writeFailure !== undefined) return

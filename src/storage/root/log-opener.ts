@@ -26,7 +26,10 @@ import type { Checkpoints } from './checkpoints.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 import { ChangeRefused } from '../locks/before-lock-file-system.ts'
 
-/** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
+/**
+ * The number of logs up to which all are opened before anything is served. That takes no longer
+ * than a client needs to connect.
+ */
 export const OPENED_AT_ONCE = 100
 
 type Opening = LogOptions & Pick<LogManagerOptions, 'permit'>
@@ -60,12 +63,19 @@ export class LogOpener {
     )
   }
 
-  /** A log that is being opened in steps has read its configs already, and reads them again after this. */
+  /**
+   * Records that a topic's configs have changed. A log that is being opened in steps has read its
+   * configs already, and then reads them again.
+   */
   noteConfigChange(): void {
     this.#configChanges++
   }
 
-  /** @param ahead reads the directories of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
+  /**
+   * Opens all partitions at startup, and schedules the removal of the `…-delete` directories.
+   * @param ahead the file system through which to check whether a log can wait for its first use.
+   * Without it, or with at most `openedAtOnce` logs, none waits.
+   */
   openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
     const now = this.#parts.options.now?.() ?? BigInt(Date.now())
     const { readOnly = false, knownOffline, knownWaiting, permit } = this.#parts.options
@@ -92,7 +102,10 @@ export class LogOpener {
     return left !== undefined && this.#parts.waiting.accept(ahead, dir, partition, left)
   }
 
-  /** Opens a log that has waited for its first use. */
+  /**
+   * Opens a log that has waited for its first use. A failure takes it offline, and goes to
+   * `onLateFailure`.
+   */
   openWaiting(name: string): void {
     const partition = this.#parts.waiting.get(name)
     // No log is opened while the others are being closed.
@@ -100,7 +113,8 @@ export class LogOpener {
     this.#parts.waiting.delete(name)
     try {
       const known = { knownTopicId: partition.topicId, ...this.#parts.startup.optionsOf(name) }
-      // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
+      // The syncs may be deferred, because after a power loss the same recovery follows. Only a
+      // truncation needs its changes to reach the disk in order, and this permit allows none.
       const open = (): boolean =>
         runToCompletion(this.tryOpen(partition, { ...known, permit: permitWithoutCuts() }))
       if (this.#parts.fs.syncLater(open)) return
@@ -112,7 +126,7 @@ export class LogOpener {
     this.#parts.options.onLateFailure?.(name, failure)
   }
 
-  /** The partition cannot be served, and the others are not concerned. */
+  /** Takes a partition offline. The other partitions are not affected. */
   setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
     const name = partitionFolderName(topic, partition)
     const log = this.#parts.logs.get(name)?.log
@@ -128,9 +142,10 @@ export class LogOpener {
   }
 
   /**
-   * Opens an existing partition: for reading only if the disk has no space for its recovery. If that fails, too, or if other
-   * replicas can lead it, it is offline.
-   * @returns whether it can be written, or everything is read-only
+   * Opens an existing partition. If the disk has no space for its recovery, the log is opened
+   * read-only, unless other replicas can lead the partition. After any other failure it is offline.
+   * @returns whether the log was opened as asked, which means writable unless the whole manager is
+   * read-only
    */
   *tryOpen({ topic, partition }: TopicPartition, options: Opening): Steps<boolean> {
     const name = partitionFolderName(topic, partition)
@@ -152,7 +167,11 @@ export class LogOpener {
     }
   }
 
-  /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
+  /**
+   * Opens a log, and adds it to the manager's open logs.
+   * @param writeFailure the reason why this log is opened with `readOnly` although the manager is
+   * not read-only
+   */
   *open(
     { topic, partition }: TopicPartition,
     { permit, ...options }: Opening,
@@ -180,7 +199,8 @@ export class LogOpener {
       acceptLoss: this.#parts.options.acceptLoss,
       onLoss: this.#parts.options.onLoss,
       ignoresLostOffsets: this.#parts.options.ignoresLostOffsets,
-      // A broker must not wait for the disk there, and stores the start with its next checkpoint.
+      // A broker must not wait for the disk when the log start moves, and stores the start with its
+      // next checkpoint instead.
       updateLogStart:
         this.#parts.options.backgroundSync === true
           ? undefined

@@ -1,6 +1,10 @@
 import type { IdentifiedPartition, ManagedLog } from './managed-log.ts'
 
-/** By `topic-partition`. Looking at a log that waits opens it, and looking through all opens all. */
+/**
+ * The map behind `LogManager.logs`, by `topic-partition`. It has the open logs, and those that wait
+ * for their first use (storage/root/waiting-logs.ts). Getting a waiting log opens it, and iterating
+ * over the values opens all. `has`, `size` and `keys` open none.
+ */
 export class LogsOnDemand implements ReadonlyMap<string, ManagedLog> {
   readonly #opened: ReadonlyMap<string, ManagedLog>
   readonly #waiting: ReadonlyMap<string, IdentifiedPartition>

@@ -1,6 +1,6 @@
 import type { ManagedLog } from './managed-log.ts'
 
-/** The open logs of a log directory by `topic-partition`. Those of a topic are found without a look at the others. */
+/** The open logs of a log directory by `topic-partition`, with an index by topic. */
 export class OpenLogs extends Map<string, ManagedLog> {
   readonly #byTopic = new Map<string, Map<string, ManagedLog>>()
 

@@ -14,7 +14,10 @@ import type { LogManagerOptions } from './managed-log.ts'
 
 const MAP: OptionType = { expected: 'a map', accepts: (value) => typeof value === 'object' }
 
-/** The types of the options of a `LogManager`, for programs without a compiler. */
+/**
+ * The types of the options of a `LogManager`, which are checked at run time for programs that do
+ * not use TypeScript.
+ */
 export const MANAGER_OPTION_TYPES: OptionTypes<LogManagerOptions> = {
   configOf: required(FUNCTION),
   readOnly: BOOLEAN,

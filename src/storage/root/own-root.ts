@@ -1,3 +1,7 @@
+/**
+ * Builds the file system of a `LogManager`, which stops writing if somebody removes, moves or
+ * replaces the open log directory.
+ */
 import { StorageIoError } from '../../base/errors.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { DescriptorPool } from '../files/descriptor-pool.ts'
@@ -6,15 +10,23 @@ import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
 
-/** How long a look holds. No other broker starts in that time. */
+/**
+ * How long one check of the directory's inode stays valid. No other broker can start in that time.
+ */
 const LOOK_MS = 10
 
-/** Identifies the directory that a path leads to, also by a link; undefined if there is none. */
+/**
+ * Returns the inode of the directory that a path leads to, also through a link, or undefined if
+ * there is none.
+ */
 export function folderInode(path: string): number | undefined {
   return diskFileSystem.stat(`${path}/.`)?.inode
 }
 
-/** The file system of the logs of a log directory. */
+/**
+ * Returns the file system for the logs of a log directory: a descriptor pool over a
+ * {@link ReplacedDirGuard}.
+ */
 export function poolOf(
   fs: FileSystem,
   root: string,
@@ -24,12 +36,12 @@ export function poolOf(
 }
 
 /**
- * Refuses changes while a log directory is not the directory that it was at the start. The lock has gone with that directory, so the same
- * paths may be another broker's files.
+ * Refuses changes while the path of a log directory leads to another directory than at the start.
+ * The lock has moved with the original directory, so the same paths may be another broker's files.
  */
 class OwnRoot extends ForwardingFileSystem {
   readonly #root: string
-  /** Undefined for a root that is not on the disk. */
+  /** The inode of the log directory at the start, or undefined if it is not on the disk. */
   readonly #inode: number | undefined
   #seenMs = -Infinity
 

@@ -4,11 +4,11 @@ import { passMarkName } from '../files/names.ts'
 import type { Log } from '../log/log.ts'
 
 /**
- * Tells the readers of a partition how far a pass of the cleaner may get, until the cleaner's
- * checkpoint does. They could not tell its gaps from lost segments otherwise. A mark is an empty
- * file.
+ * Creates a pass mark, an empty file whose name tells the readers of a partition how far a running
+ * pass of the cleaner may get. Until the cleaner's checkpoint has that offset, they could not
+ * otherwise tell the gaps of the compaction from lost segments.
  *
- * @returns removes the mark
+ * @returns a function that removes the mark
  */
 export function markPass({ fs, dir }: Log, firstUncleanableOffset: bigint): () => void {
   const path = join(dir, passMarkName(firstUncleanableOffset))
@@ -16,7 +16,10 @@ export function markPass({ fs, dir }: Log, firstUncleanableOffset: bigint): () =
   return () => fs.remove(path)
 }
 
-/** {@link markPass} for a broker, whose compaction must not depend on the mark. */
+/**
+ * Works as {@link markPass}, but ignores disk errors, because a broker's compaction must not depend
+ * on the mark.
+ */
 export function tryToMarkPass(log: Log, firstUncleanableOffset: bigint): () => void {
   const path = join(log.dir, passMarkName(firstUncleanableOffset))
   tryChange(() => markPass(log, firstUncleanableOffset))

@@ -1,3 +1,7 @@
+/**
+ * Reopens the logs of a `LogManager` that have failed because of the disk, such as a full one, with
+ * a growing delay between the attempts.
+ */
 import { join } from 'node:path'
 import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../base/errors.ts'
 import { isTransientFailure } from '../../base/machine-failure.ts'
@@ -11,19 +15,28 @@ import { DisplacedSegments } from '../log/displaced-segments.ts'
 import type { Log } from '../log/log.ts'
 import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
-/** How long a log that failed to open waits before it is tried again; it doubles each time. */
+/**
+ * The delay after the first failed attempt to reopen a log. It doubles each time, up to
+ * `LAST_RETRY_MS`.
+ */
 const FIRST_RETRY_MS = 4000n
 const LAST_RETRY_MS = 60_000n
 
-/** When what failed is tried again, by name. */
+/** The schedule and the running attempts for reopening failed logs, by `topic-partition`. */
 export class Retries {
-  /** What has to be back before a log is opened. */
+  /**
+   * The segment files that were removed or replaced under an open log. They must be back before
+   * that log is reopened.
+   */
   readonly displaced = new Map<string, DisplacedSegments>()
   readonly #next = new Map<string, { readonly at: bigint; readonly delayMs: bigint }>()
   readonly #opening = new Map<string, Steps<boolean>>()
   #isClosed = false
 
-  /** Nobody else opens that log at the moment. */
+  /**
+   * Whether a log may be reopened now, because no other attempt is running and this object is not
+   * closed.
+   */
   mayAttempt(name: string): boolean {
     return !this.#isClosed && !this.#opening.has(name)
   }
@@ -32,27 +45,30 @@ export class Retries {
     return this.mayAttempt(name) && (this.#next.get(name)?.at ?? 0n) <= now
   }
 
-  /** It is tried now, and waits longer if that fails. */
+  /** Records that an attempt begins, and doubles the delay before the next one. */
   begin(name: string, now: bigint): void {
     const doubled = (this.#next.get(name)?.delayMs ?? FIRST_RETRY_MS / 2n) * 2n
     const delayMs = doubled < LAST_RETRY_MS ? doubled : LAST_RETRY_MS
     this.#next.set(name, { at: now + delayMs, delayMs })
   }
 
-  /** It has succeeded, or there is nothing to try any more. */
+  /** Forgets a log that was reopened or deleted, and aborts its running attempt. */
   end(name: string): void {
     this.#next.delete(name)
     this.displaced.delete(name)
     this.#giveUp(name)
   }
 
-  /** Nothing is tried any more. */
+  /** Aborts all running attempts, and allows no further ones. */
   close(): void {
     this.#isClosed = true
     for (const name of this.#opening.keys()) this.#giveUp(name)
   }
 
-  /** Does the steps that open a log, unless it {@link end}s meanwhile. @returns whether it can be written again */
+  /**
+   * Runs the steps that open a log, which {@link end} and {@link close} abort. Returns whether the
+   * log can be written again.
+   */
   *attempt(name: string, steps: Steps<boolean>): Steps<boolean> {
     this.#opening.set(name, steps)
     try {
@@ -72,16 +88,19 @@ export class Retries {
   }
 }
 
-/** The logs of a log directory, some of which may have failed. */
+/** The parts of a `LogManager` that {@link reopenFailed} needs. */
 export interface ReopenedLogs {
   readonly root: string
   readonly fs: FileSystem
-  /** By `topic-partition`. */
+  /** The open logs by `topic-partition`, some of which may have failed. */
   readonly logs: ReadonlyMap<string, ManagedLog>
   readonly offline: ReadonlyMap<string, OfflineLog>
   readonly retries: Retries
   readonly now: bigint
-  /** @param before the log as it was; @returns whether it can be written again */
+  /**
+   * Opens a log again, and returns whether it can be written.
+   * @param before the failed log, or undefined if the partition was offline
+   */
   readonly open: (
     name: string,
     partition: TopicPartition,
@@ -90,7 +109,7 @@ export interface ReopenedLogs {
   readonly setOffline: (partition: TopicPartition, error: KafkatsError) => void
 }
 
-/** See `LogManager.reopenFailedInSteps`. */
+/** Implements `LogManager.reopenFailedInSteps`. */
 export function* reopenFailed(
   of: ReopenedLogs,
   onReopened: (name: string, partition: TopicPartition) => void,
@@ -102,11 +121,11 @@ export function* reopenFailed(
     yield
     const { topic, partition } = each
     const name = partitionFolderName(topic, partition)
-    // It may have been deleted since.
+    // The partition may have been deleted since the list was made.
     if ((of.logs.get(name) ?? of.offline.get(name)) !== each || !retries.isDue(name, now)) continue
     hasSpace ??= takesData(fs, root)
     const before = of.logs.get(name)?.log
-    // It serves reads already, which is all that can be had.
+    // The log serves reads already, and without space nothing more is possible.
     if (before?.isOpen === true && !hasSpace) continue
     retries.begin(name, now)
     if (!(yield* retries.attempt(name, reopen(of, name, { topic, partition })))) continue
@@ -115,11 +134,12 @@ export function* reopenFailed(
   }
 }
 
-/** @returns whether it can be written again */
+/** Closes a failed log and opens it again. Returns whether it can be written. */
 function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Steps<boolean> {
   const { fs, retries } = of
   const before = of.logs.get(name)
-  // One that was only read has been recovered in memory, so its files may differ.
+  // Only a log that was writable is compared with its files. A read-only one was recovered in
+  // memory, so its files may differ.
   const wasWritten = before !== undefined && before.writeFailure === undefined
   const displaced = wasWritten ? DisplacedSegments.of(fs, before.log) : undefined
   if (displaced !== undefined) retries.displaced.set(name, displaced)
@@ -133,12 +153,15 @@ function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Ste
     of.setOffline(partition, error)
     return false
   }
-  // From here on a recovery may change them.
+  // The displaced segments are forgotten, because from here on a recovery may change their files.
   retries.displaced.delete(name)
   return yield* of.open(name, partition, before?.log)
 }
 
-/** How a log is opened again. @param before the log as it was, which may have failed before it had written its topic id */
+/**
+ * Returns the options with which a failed log is reopened and recovered.
+ * @param before the failed log, which may not have written its topic id yet
+ */
 export function reopeningOf(before: Log | undefined): LogOptions {
   const recovering = { cleanShutdown: false, verifiedLogs: undefined }
   if (before === undefined) return recovering
@@ -147,8 +170,9 @@ export function reopeningOf(before: Log | undefined): LogOptions {
 }
 
 /**
- * Closes a log as a crash would, and frees the space of its segments below an offset, with a step for each.
- * @param open opens it again; @returns what that returns
+ * Closes a log as a crash would, frees the space of its segments below `logStartOffset` with a step
+ * for each, and reopens it.
+ * @param open opens the log again. Its result is returned.
  */
 export function* reopenFrom(
   log: Log,
@@ -168,7 +192,7 @@ export function* reopenFrom(
   return yield* open({ cleanShutdown: false, recoveryPoint, logStartOffset })
 }
 
-/** Whether it may help to open a log again: a damaged one stays as it is. */
+/** Whether a log has failed in a way that reopening may mend. A damaged log has not. */
 function hasFailedOnDisk(log: ManagedLog | OfflineLog): boolean {
   return 'log' in log
     ? !log.log.isOpen || log.writeFailure !== undefined

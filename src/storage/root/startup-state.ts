@@ -19,15 +19,21 @@ import { isCheckpointedFolder } from '../files/names.ts'
 
 type Offsets = Map<string, bigint>
 
-/** What a log directory tells of its logs before they are opened. Offsets are by `topic-partition`. */
+/**
+ * The checkpoints and the clean marker of a log directory as a `LogManager` has found them at
+ * startup. They give the options with which each log is opened. Offsets are by `topic-partition`.
+ */
 export class StartupState {
-  /** The last writer had closed every log. */
+  /** Whether the last writer had closed every log. */
   readonly wasClean: boolean
   readonly recoveryPoints: Offsets
   readonly logStarts: Offsets
-  /** Of replicas, and of a mount: records after them may be on no other replica. */
+  /**
+   * The checkpointed high watermarks. They are read only for replicas and for a read-only manager,
+   * because records beyond them may be on no other replica.
+   */
   readonly highWatermarks: Offsets
-  /** Until all logs are open. */
+  /** The cache of ranges whose checksums were checked. It is dropped when all logs are open. */
   verifiedLogs: VerifiedLogs | undefined
 
   constructor(fs: FileSystem, root: string, options: LogManagerOptions) {
@@ -37,7 +43,8 @@ export class StartupState {
     this.wasClean = fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
     this.recoveryPoints = read(RECOVERY_POINT_CHECKPOINT_NAME)
     this.logStarts = readLogStarts(fs, root)
-    // A partition that the checkpoints do not know yet may bring its own log start.
+    // A partition that the checkpoints do not know yet may bring a log start in its own
+    // `kafkats-checkpoint`.
     for (const name of fs.list(root).filter(isCheckpointedFolder)) {
       if (this.recoveryPoints.has(name) || this.logStarts.has(name)) continue
       const { logStartOffset } = storedOffsetsOf(fs, join(root, name), undefined)
@@ -50,7 +57,8 @@ export class StartupState {
   }
 
   /**
-   * A log goes offline. Its next recovery must not begin below the checkpoint: it empties indexes, which a start after a kill would
+   * Remembers the offsets of a log that goes offline. Its next recovery must not begin below the
+   * checkpointed recovery point, because it empties indexes, which a start after a kill would
    * trust.
    */
   keep(name: string, { recoveryPoint, logStartOffset }: Log): void {
@@ -58,23 +66,27 @@ export class StartupState {
     this.logStarts.set(name, logStartOffset)
   }
 
-  /** A new partition has got the name. */
+  /** Forgets the offsets of a deleted partition whose name a new one has got. */
   forget(name: string): void {
     for (const offsets of [this.recoveryPoints, this.logStarts, this.highWatermarks]) {
       offsets.delete(name)
     }
   }
 
-  /** Undefined if the checkpoints do not let it wait to be opened. */
+  /**
+   * Returns how the last stop has left a log, or undefined if the checkpoints do not let it wait
+   * for its first use.
+   */
   waitingOf(name: string): LeftLog | undefined {
     const { wasClean, verifiedLogs = new VerifiedLogs() } = this
     const recoveryPoint = this.recoveryPoints.get(name)
-    // A log that ends below its start would be emptied.
+    // A log with a stored start does not wait, because opening would empty it if it ends below that
+    // start.
     if (this.logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return undefined
     return { recoveryPoint: recoveryPoint ?? 0n, ...(!wasClean && { verifiedLogs }) }
   }
 
-  /** How a log is opened first. */
+  /** Returns the options with which a log is first opened. */
   optionsOf(name: string): LogOptions {
     return {
       verifiedLogs: this.verifiedLogs,
@@ -86,14 +98,17 @@ export class StartupState {
 }
 
 /**
- * Opens a log, and recovers it if it does not look as a clean stop leaves it: it is damaged, or a copy of a running broker lies over
- * that of a stopped one. Kafka trusts the marker. It then hides records, appends behind a torn batch, or takes new records for old.
+ * Opens a log, and recovers it despite the clean marker if it does not look as a clean stop leaves
+ * it. That happens if it is damaged, or if the files of a running broker were copied over those of
+ * a stopped one. Kafka trusts the marker, and then hides records, appends after a torn batch, or
+ * takes new records for old ones.
  */
 export function* openAsLeft(dir: string, options: LoadOptions): Steps<Log> {
   const log = yield* Log.openInSteps(dir, options)
   const { cleanShutdown, readOnly, recoveryPoint = log.logEndOffset } = options
   if (cleanShutdown !== true || readOnly === true) return log
-  // Recovery is not safe for compacted segments. A checkpoint that was rebuilt may lie among them.
+  // Recovery begins no earlier than the active segment, because it is not safe for compacted
+  // segments, and a checkpoint that was rebuilt may point among them.
   const lastBase = log.segments.at(-1)?.baseOffset ?? 0n
   const from = recoveryPoint > lastBase ? recoveryPoint : lastBase
   let isClosed = false
@@ -108,10 +123,14 @@ export function* openAsLeft(dir: string, options: LoadOptions): Steps<Log> {
     cleanShutdown: false,
     recoveryPoint: from,
   })
-  // The first opening may have cut it, too.
+  // The findings of the first opening are kept, because it may have truncated the log too.
   return Object.assign(again, { loadFindings: [...log.loadFindings, ...again.loadFindings] })
 }
 
+/**
+ * Whether the active segment looks closed: its time index is trimmed, and it ends with a whole
+ * batch.
+ */
 function* hasClosedEnd({ segments }: Log): Steps<boolean> {
   const last = segments.at(-1)
   if (last === undefined) return true

@@ -1,3 +1,9 @@
+/**
+ * Lets a broker with many partitions start quickly. A log may wait to be opened until its first use
+ * if a cheap look at its files shows that opening it will remove no record, and will be short. The
+ * opening then runs in one step on the event loop, and the limits in this file keep that step to
+ * some 20 ms.
+ */
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { KafkatsError } from '../../base/errors.ts'
@@ -19,30 +25,40 @@ import { isIntact, type UnflushedLog } from '../opening/intact-log.ts'
 import { checkSnapshotFile } from '../producers/snapshot.ts'
 import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
-/** A larger time index was probably not trimmed, and its segment is recovered. */
+/**
+ * The size above which a time index was probably not trimmed, so that its segment would be
+ * recovered.
+ */
 const MAX_TRIMMED_BYTES = 4 * 1024 * 1024
-/** A log is opened in one step, which takes some 20 ms with so many. */
+/** The most files in the directory of a waiting log. */
 const MAX_FILES = 1200
-/** And with so many bytes of producers. */
+/** The most bytes of producer snapshots that the opening may have to read. */
 const MAX_SNAPSHOT_BYTES = 500_000
-/** And with so many bytes of small batches that no index leads past. */
+/** The most bytes of batches that the opening may have to walk because no index leads past them. */
 const MAX_UNINDEXED_BYTES = 2_000_000
 
-/** And with so many bytes of leader epochs, of which each has an offset of its own. */
+/** The largest `leader-epoch-checkpoint` of a waiting log. */
 const MAX_EPOCH_BYTES = 40_000
+/**
+ * The log end up to which a closed log cannot have too many epochs, because each epoch has an
+ * offset of its own.
+ */
 const FEW_OFFSETS = 4000n
 
-/** How the last stop left a log. */
+/** The state in which the last stop has left a log. */
 export interface LeftLog {
   readonly recoveryPoint: bigint
-  /** Only of a log that was not closed. */
+  /** The cache for the checksums that are checked. It is set only for a log that was not closed. */
   readonly verifiedLogs?: UnflushedLog['verifiedLogs']
 }
 
-/** Logs of a log directory that lose nothing when they are opened, and wait for that; by `topic-partition`. */
+/**
+ * The logs of a log directory that wait to be opened until their first use, by `topic-partition`.
+ * Opening any of them removes no record.
+ */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
   /**
-   * Adds a log if opening it takes no record away.
+   * Adds a log if opening it will remove no record, and will be short.
    * @returns false for a log that may have something to repair, or that takes long to open
    */
   accept(
@@ -74,7 +90,10 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     }
   }
 
-  /** What a checkpoint has of these logs, which stays there. @param read is only called if there are any */
+  /**
+   * Returns the entries of a checkpoint for the waiting logs, which a new checkpoint must keep.
+   * @param read reads the checkpoint, and is called only if any log waits
+   */
   offsetsIn(read: () => ReadonlyMap<string, bigint>): Map<string, bigint> {
     if (this.size === 0) return new Map()
     return new Map([...read()].filter(([name]) => this.has(name)))
@@ -90,7 +109,10 @@ function hasManyEpochs(
   return (fs.stat(pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))?.size ?? 0) > MAX_EPOCH_BYTES
 }
 
-/** Of the snapshots that an opening reads: the last one, and with a recovery one for each segment. */
+/**
+ * Returns the size of the snapshots that an opening reads: the last one and, in a recovery, one for
+ * each recovered segment.
+ */
 function snapshotBytes(
   fs: FileSystem,
   dir: string,
@@ -107,8 +129,9 @@ function snapshotBytes(
 }
 
 /**
- * Whether an opening would read many batches in the place of an index or a snapshot of the producers that is lost.
- * @throws KafkatsError if that snapshot cannot be read
+ * Whether an opening would have to read many batches because an index is empty or untrimmed.
+ * @throws KafkatsError if the producer snapshot that the opening begins with cannot be read, which
+ * also means such a walk
  */
 function needsWalk(
   fs: FileSystem,
@@ -122,7 +145,7 @@ function needsWalk(
     .map((name) => name.slice(0, -LOG_SUFFIX.length))
     .sort()
   const point = offsetInFileName(recoveryPoint)
-  /** Of the snapshot that the opening begins with. */
+  /** The name, without its suffix, of the snapshot that the opening begins with. */
   let stem: string | undefined
   if (verifiedLogs === undefined) {
     const [last = ''] = stems.slice(-1)
@@ -140,7 +163,10 @@ function needsWalk(
 const STEM = /^\d{20}$/
 const LAST_STEM = offsetInFileName(MAX_INT64)
 
-/** Whether a partition directory has just the files of a log without aborted transactions, of which nothing was being removed. */
+/**
+ * Whether a partition directory has exactly the usual files of a log: no transaction index, no
+ * lock, and nothing that was being removed or replaced.
+ */
 function looksClosed(names: readonly string[]): boolean {
   const all = new Set(names)
   if (!all.delete(LEADER_EPOCH_CHECKPOINT_NAME) || !all.delete(PARTITION_METADATA_NAME))
