@@ -1,3 +1,8 @@
+/**
+ * Makes the backup with which a repair, or an opening that truncates a log, can be undone. A backup
+ * is a directory `kafkats-cut-TIME`, usually in the partition directory. It has the bytes that the
+ * command removes or overwrites, and a manifest that says where they belong.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
@@ -21,73 +26,84 @@ import type { FileChange } from '../files/overlay-file-system.ts'
 import { backupsElsewhere, removeBackupPointer, writeBackupPointer } from './backup-pointers.ts'
 
 /**
- * `manifest.json` in a backup directory: what was taken away, for putting it back by hand or by program.
+ * The `manifest.json` of a backup directory, which says what was removed, so that a person or a
+ * program can put it back.
  *
- * A file is put back by cutting it at the least `from` (creating it if it is gone) and writing its pieces there, or
- * zeros; one with `sizeBefore` null was new and is removed.
+ * To restore a file, truncate it at its lowest `from`, creating it if it is gone, and write its
+ * kept pieces or zeros there. A file whose `sizeBefore` is null was new, and is removed.
  */
 export interface BackupManifest {
   readonly version: 1
-  /** What was run, such as `recover`. */
+  /** The command that was run, such as `recover`. */
   readonly command: string
   /** The partition directory. */
   readonly partition: string
   readonly time: string
   /**
-   * The last segment as the command left it: if it differs, something was written since. Null if there was none, and absent
-   * in the backups of the first release.
+   * The last segment as the command has left it. If it differs now, something was written since. It
+   * is null if there was no segment, and absent in the backups of the first release.
    */
   readonly after?: { readonly file: string; readonly size: number } | null
   /**
-   * The sizes in which the command left the segments that it changed, by their names; null for one that it removed. If one
-   * differs, a later command has changed it. Absent in the backups of the first two releases.
+   * The sizes in which the command has left the segments that it changed, by name, with null for a
+   * removed one. If a size differs now, a later command has changed that segment. It is absent in
+   * the backups of the first two releases.
    */
   readonly sizesAfter?: Readonly<Record<string, number | null>>
-  /** The unchanged segments that come right after a changed one. Absent in the backups of the first four releases. */
+  /**
+   * The unchanged segments that come right after a changed one. It is absent in the backups of the
+   * first four releases.
+   */
   readonly following?: readonly string[]
-  /** Where the log began before the command. Absent in the backups of the first five releases, and in those of an opening. */
+  /**
+   * The log start offset before the command. It is absent in the backups of the first five
+   * releases, and in those of an opening.
+   */
   readonly logStartOffset?: string | undefined
-  /** The partition directory did not exist before. */
+  /** Set if the partition directory did not exist before the command. */
   readonly createdDirectory?: true | undefined
   readonly files: readonly BackupEntry[]
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
 
 /**
- * What checkpoints of the log directory said of the partition, by their names: an offset, or null if there was no line. Only
- * those that the command changes.
+ * The partition's previous offsets in those checkpoints of the log directory that the command
+ * changes, by file name. Null means that the file had no line for it.
  */
 export type CheckpointedOffsets = Readonly<Record<string, string | null>>
 
 export interface BackupEntry {
-  /** Name in the partition directory. */
+  /** The file's name in the partition directory. */
   readonly file: string
   readonly sizeBefore: number | null
-  /** First byte that was taken away or overwritten. */
+  /** The position of the first byte that was removed or overwritten. */
   readonly from: number
   readonly bytes: number
-  /** Name in the backup directory; null if nothing had to be kept. */
+  /** The name of the kept bytes in the backup directory, or null if nothing had to be kept. */
   readonly kept: string | null
-  /** All these bytes are zeros, so they are not kept. */
+  /** Set if all these bytes are zeros, which are not kept. */
   readonly zeros?: true
   readonly why: string
 }
 
 export const BACKUP_MANIFEST_NAME = 'manifest.json'
-/** This empty file is in a backup while the command or its undoing changes the partition, and stays if that is interrupted. */
+/**
+ * The name of an empty file that is in a backup while the command or its undoing changes the
+ * partition. It stays if that work is interrupted.
+ */
 export const BACKUP_UNFINISHED_NAME = 'unfinished'
 
 const BACKUP_NAME = new RegExp(`^(${BACKUP_FOLDER_PREFIX}[\\dTZ+]+)(?:-(\\d+))?$`)
-/** Smaller files are kept whole, so that they can be read by themselves. */
+/** The size up to which a changed side file is kept whole, so that it can be read by itself. */
 const KEPT_WHOLE_BYTES = 64 * 1024
 
 export interface BackupOptions {
-  /** The partition directory; what lies elsewhere is not kept. */
+  /** The partition directory. Files elsewhere are not backed up. */
   readonly partitionDir: string
   /** The backup directory. It is created when there is something to keep. */
   readonly backupDir: string
   readonly command: string
-  /** Milliseconds since 1970. */
+  /** The time of the backup, in milliseconds since 1970. */
   readonly now: bigint
   readonly createdDirectory?: true | undefined
   readonly checkpoints?: CheckpointedOffsets | undefined
@@ -95,24 +111,26 @@ export interface BackupOptions {
 }
 
 /**
- * Keeps what a command takes away from a partition directory: bytes that are cut off or overwritten, files that are removed or
- * replaced. {@link keepAhead} keeps all of it before anything is changed, so that a full disk is noticed in time. {@link begin}
- * or else {@link finish} writes the manifest. The command then works through this file system, which notes whether it has
- * replaced a segment.
+ * Backs up what a command takes from a partition directory: bytes that are truncated or
+ * overwritten, and files that are removed or replaced. The writer's lock and temporary files are
+ * not data, and are not kept.
  *
- * A backup outside the partition directory gets a pointer there before it has any byte.
+ * {@link keepAhead} keeps all of it before anything is changed, so that a full disk is noticed in
+ * time. {@link begin}, or else {@link finish}, writes the manifest. The command then works through
+ * this file system, which records whether it has replaced a segment.
  *
- * The writer's lock and temporary files are not data, and are not kept.
+ * If the backup is outside the partition directory, a pointer to it is written there before the
+ * backup has any byte (storage/writer/backup-pointers.ts).
  */
 export class BackupFileSystem extends ForwardingFileSystem {
   readonly #options: BackupOptions
   readonly #dir: string
   #kept: BackupEntry[] = []
   readonly #created: BackupEntry[] = []
-  /** Sizes that files will have, null for those that go. */
+  /** The sizes that the changed files will have, by name, with null for a file that is removed. */
   readonly #sizesAfter = new Map<string, number | null>()
   #folderIsThere = false
-  /** The partition's disk had no space for it. */
+  /** Whether the pointer is still missing, because the partition's disk had no space for it. */
   #lacksPointer = false
   #hasBegun = false
   #hasReplacedLog = false
@@ -124,8 +142,9 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   /**
-   * Keeps all that these changes take away. They must be complete: nothing else is kept later.
-   * If that fails, no files remain.
+   * Backs up all that the planned changes will remove. They must be complete, because nothing else
+   * is kept later. If it fails, no files of the backup remain.
+   * @param why returns the reason for the change of a file, for the manifest
    */
   keepAhead(changes: readonly FileChange[], why: (name: string) => string): void {
     try {
@@ -146,7 +165,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
         const entry = { file: name, sizeBefore, from, bytes: sizeBefore - from, why: why(name) }
         this.#kept.push(this.#keep(change, entry))
       }
-      // The backup may have taken the space that the changes need.
+      // The backup may have taken the space that the copies of hard-linked segments need.
       ensureRoomToUnshare(this.below, truncatedPaths(changes))
     } catch (error) {
       this.discard()
@@ -155,8 +174,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   /**
-   * Writes the manifest after {@link keepAhead} and before the first change, so that an interrupted command can be undone.
-   * If that fails, no files remain.
+   * Writes the manifest after {@link keepAhead} and before the first change, so that an interrupted
+   * command can be undone. If it fails, no files of the backup remain.
    */
   begin(): void {
     if (!this.#isNeeded()) return
@@ -181,7 +200,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     return this.#hasReplacedLog
   }
 
-  /** Removes the backup directory again, for when nothing was changed after all. */
+  /** Removes the backup directory again, because nothing was changed after all. */
   discard(): void {
     const { backupDir } = this.#options
     if (this.#folderIsThere) {
@@ -194,8 +213,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   /**
-   * Ends it, with the manifest.
-   * @returns the backup directory; undefined if nothing had to be kept
+   * Completes the backup, and writes its manifest unless {@link begin} has done so.
+   * @returns the backup directory, or undefined if nothing had to be kept
    */
   finish(): string | undefined {
     if (!this.#isNeeded()) {
@@ -215,7 +234,10 @@ export class BackupFileSystem extends ForwardingFileSystem {
     return dirname(resolve(this.#options.backupDir)) !== this.#dir
   }
 
-  /** A backup goes elsewhere because the disk is full, so the pointer may have to wait until a segment is removed. */
+  /**
+   * Writes the pointer unless the disk is full. A backup is often put elsewhere because of a full
+   * disk, so the pointer may have to wait until a segment is removed.
+   */
   #writePointerIfRoom(): void {
     try {
       writeBackupPointer(this.below, this.#dir, this.#options.backupDir)
@@ -226,6 +248,10 @@ export class BackupFileSystem extends ForwardingFileSystem {
     }
   }
 
+  /**
+   * Whether there is anything to undo: bytes are removed, batches are added, or the stored log
+   * start moves.
+   */
   #isNeeded(): boolean {
     const kept = this.#kept
     const { checkpoints } = this.#options
@@ -268,7 +294,9 @@ export class BackupFileSystem extends ForwardingFileSystem {
     for (const { file } of kept) limitPermissions(path, { original: join(this.#dir, file) })
   }
 
-  /** The last segment after all changes, some of which may be still to come. */
+  /**
+   * Returns the last segment as it will be after all changes, some of which may be still to come.
+   */
   #newestLog(): Required<BackupManifest>['after'] {
     const names = new Set([...this.below.list(this.#dir), ...this.#sizesAfter.keys()])
     const file = [...names]
@@ -287,13 +315,15 @@ export class BackupFileSystem extends ForwardingFileSystem {
       .filter((name, i, all) => !changed.has(name) && changed.has(all[i - 1] ?? ''))
   }
 
-  /** Null for a file that is gone after all changes. */
+  /** Returns the size of a file after all changes, or null if it is gone then. */
   #sizeAfter(name: string): number | null {
     const planned = this.#sizesAfter.get(name)
     return planned === undefined ? (this.below.stat(join(this.#dir, name))?.size ?? null) : planned
   }
 
-  /** The name of a file that counts; undefined for what is not kept. */
+  /**
+   * Returns the name of a file that is backed up if it changes, or undefined for any other path.
+   */
   #nameOf(path: string): string | undefined {
     const absolute = resolve(path)
     if (dirname(absolute) !== this.#dir) return undefined
@@ -301,7 +331,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     return name === PARTITION_LOCK_NAME || replacesAnother(name) ? undefined : name
   }
 
-  /** Keeps the bytes of a file from `entry.from` on. */
+  /** Backs up the bytes of a file from `entry.from` on. */
   #keep({ path, inPlace }: FileChange, entry: Omit<BackupEntry, 'kept'>): BackupEntry {
     const { file, from, bytes } = entry
     if (bytes === 0) return { ...entry, kept: null }
@@ -330,7 +360,10 @@ export class BackupFileSystem extends ForwardingFileSystem {
     })
   }
 
-  /** A second name costs no space; false if the file system has no hard links. */
+  /**
+   * Backs up a file by a hard link, which costs no space. Returns false if the file system has no
+   * hard links.
+   */
   #link(from: string, to: string): boolean {
     try {
       this.below.link(from, to)
@@ -342,7 +375,8 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #copyWhole(from: string, to: string, size: number): void {
-    // The system's copy may share blocks with the original, but otherwise writes all its zeros.
+    // A preallocated file is copied with holes. The system's copy may share blocks with the
+    // original, but otherwise writes all its zeros.
     const isPreallocated =
       size > KEPT_WHOLE_BYTES && this.#isZero(from, size - KEPT_WHOLE_BYTES, size)
     if (isPreallocated) this.#copyRange(from, to, 0, size)
@@ -371,7 +405,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     if (this.#nameOf(path)?.endsWith(LOG_SUFFIX) === true) this.#hasReplacedLog = true
   }
 
-  // The file system
+  // The methods of `FileSystem` follow.
 
   /** @internal */
   versionOf(path: string): object | undefined {
@@ -412,10 +446,11 @@ export function compareBackups(a: string, b: string): number {
 }
 
 /**
- * A name for the directory of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`. Names give the order of
- * undoing, so one that would not come last gets the time of the newest backup and the next number.
- * @param now milliseconds since 1970
- * @param partitionDir has backups of the same log, and the pointers to others
+ * Returns the path for a new backup in `parent`, with a free name such as
+ * `kafkats-cut-20260101T000000Z`. The names give the order of undoing. So if the present time would
+ * not sort last, the name gets the time of the newest backup and the next number.
+ * @param now the time in milliseconds since 1970
+ * @param partitionDir the partition directory, whose backups and pointers to backups count too
  */
 export function backupFolderIn(
   fs: FileSystem,

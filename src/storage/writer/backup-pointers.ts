@@ -1,4 +1,7 @@
-/** A partition names each backup that lies outside its directory in a file of its own, so that later commands find the backup. */
+/**
+ * A repair may put its backup outside the partition directory. The partition then gets a pointer, a
+ * small file with the backup's absolute path, so that later commands find the backup.
+ */
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { replaceFile } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -6,7 +9,7 @@ import { BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX, TMP_SUFFIX } from '../file
 
 const MAX_POINTER_BYTES = 64 * 1024
 
-/** The pointer has the time and the number of its backup in its name. */
+/** Returns the path of the pointer to a backup. Its name has the backup's time and number. */
 function pointerPath(partitionDir: string, backupDir: string): string {
   const name = basename(backupDir).replace(BACKUP_FOLDER_PREFIX, BACKUP_POINTER_PREFIX)
   return join(partitionDir, name)
@@ -17,7 +20,7 @@ export function writeBackupPointer(fs: FileSystem, partitionDir: string, backupD
   replaceFile(fs, pointerPath(partitionDir, backupDir), Buffer.from(`${resolve(backupDir)}\n`))
 }
 
-/** Removes the pointer to a backup and its draft, if there are any. */
+/** Removes the pointer to a backup, and its `.tmp` file, if they exist. */
 export function removeBackupPointer(fs: FileSystem, partitionDir: string, backupDir: string): void {
   if (!basename(backupDir).startsWith(BACKUP_FOLDER_PREFIX)) return
   const path = pointerPath(partitionDir, backupDir)
@@ -26,7 +29,10 @@ export function removeBackupPointer(fs: FileSystem, partitionDir: string, backup
   if (present.length > 0) fs.syncDirectory(partitionDir)
 }
 
-/** The absolute paths that the pointers of a partition name. Those backups may be gone. Throws StorageIoError. */
+/**
+ * Returns the absolute paths that the pointers of a partition name. Those backups may be gone.
+ * Throws StorageIoError.
+ */
 export function backupsElsewhere(fs: FileSystem, partitionDir: string): string[] {
   return fs
     .list(partitionDir)

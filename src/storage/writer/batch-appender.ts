@@ -1,3 +1,7 @@
+/**
+ * Builds batches from input records and appends them to a local log, for the commands that write to
+ * a partition directory.
+ */
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { batchAt } from '../../records/batches.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../records/batch-builder.ts'
@@ -12,29 +16,37 @@ import type { LogAppend } from '../opening/options.ts'
 import type { Log } from '../log/log.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
 
-/** What a series of appends has done so far. */
+/** The totals of a series of appends so far. */
 export interface AppendTotals {
-  /** First offset that was given, or that a duplicate had; null if nothing was appended. */
+  /**
+   * The first offset that was assigned, or that a duplicate had. It is null if nothing was
+   * appended.
+   */
   readonly firstOffset: bigint | null
-  /** Last one, included. */
+  /** The last such offset, which is included. */
   readonly lastOffset: bigint | null
-  /** Written, transaction markers included. */
+  /** The number of records that were written, including transaction markers. */
   readonly records: number
   readonly batches: number
   readonly bytes: number
-  /** Batches that were in the log already. */
+  /** The number of batches that were in the log already. */
   readonly duplicates: number
   readonly segmentsRolled: number
   readonly logEndOffset: bigint
 }
 
-/** How large the batches of a partition may become before compression. A larger record has its own batch. */
+/**
+ * The limit on the size of a partition's batches before compression, which the caller may raise as
+ * the input goes on. A larger record gets a batch of its own.
+ */
 export interface BatchLimit {
-  /** The size of a batch that does not grow. */
+  /** The size of a batch while the limit has not grown. */
   readonly enoughBytes: number
-  /** The size that holds now. */
+  /** Returns the present limit. */
   readonly maxBytes: () => number
-  /** Called with the size of each finished batch, and with 0 between two groups of input. */
+  /**
+   * A callback that receives the size of each finished batch, and 0 between two groups of input.
+   */
   readonly onProgress: (finishedBytes: number) => void
 }
 
@@ -46,39 +58,51 @@ export interface BatchAppenderOptions {
     | {
         readonly id: bigint
         readonly epoch: number
-        /** Of the first record. */
+        /** The sequence number of the first record. */
         readonly baseSequence: number
         readonly isTransactional: boolean
       }
     | undefined
-  /** Called after every append. */
+  /** A callback that is called after every append. */
   readonly afterAppend?: (() => void) | undefined
 }
 
-/** The most that may wait to be written together. More would only take the batches out of the processor's caches. */
+/**
+ * The most bytes of finished batches that wait to be written together. More would only push the
+ * batches out of the processor's caches.
+ */
 const GATHERED_BYTES = 768 * 1024
-/** The same for batches that the codec pool compresses, whose threads are idle during an append. */
+/**
+ * The same limit for batches that the codec pool compresses. It is higher because the pool's
+ * threads are idle during an append.
+ */
 const POOLED_BYTES = 2 * 1024 * 1024
 
-/** The memory of larger batches is not kept: most of it may never be needed. */
+/** The largest batch whose buffer is reused. Most of a larger buffer may never be needed. */
 const MAX_REUSED_BYTES = 1024 * 1024
-/** The memory of batches that are in a log, for all partitions. A new buffer for each batch keeps the garbage collector busy. */
+/**
+ * The free buffers of batches that were appended, for all partitions. A new buffer for each batch
+ * would keep the garbage collector busy.
+ */
 const spares: Buffer[] = []
 
 /** A batch that waits to be appended. */
 interface ReadyBatch extends LogAppend {
-  /** Of records; undefined if only the offsets show it. */
+  /** The number of records, or undefined if only the offsets show it. */
   readonly count: number | undefined
-  /** What it was built in. */
+  /** The buffer that the batch was built in, which is reused after the append. */
   readonly memory?: Buffer | undefined
-  /** Adds to the error of a refusal where the batch came from. */
+  /** Adds the batch's place in the input to the error with which the log refuses it. */
   readonly explain?: ((error: unknown) => unknown) | undefined
 }
 
 /**
- * Gathers records into batches and appends them as a partition's leader, as a producer and its broker would. Batches
- * that are ready wait for their neighbours, to be written with them: {@link appendReady} when no more are at hand, and
- * `flush` in the end. What an append refuses is thrown; what came before it is in the log then, and nothing of it or after it.
+ * Gathers records into batches and appends them as a partition's leader, as a producer and its
+ * broker would. Finished batches wait to be written together. Call {@link appendReady} when no more
+ * input is at hand, and {@link flush} at the end.
+ *
+ * If the log refuses a batch, its error is thrown. All earlier batches are then in the log, and
+ * neither that batch nor any later one.
  */
 export class BatchAppender {
   readonly #log: Log
@@ -89,7 +113,7 @@ export class BatchAppender {
   #lastOffset: bigint | null = null
   #builder: BatchBuilder | undefined
   #memory: Buffer | undefined
-  /** Where the builder's records were read. */
+  /** The places in the input at which the builder's records were read, for error messages. */
   #places = new BatchPlaces()
   #ready: ReadyBatch[] = []
   #readyBytes = 0
@@ -124,7 +148,7 @@ export class BatchAppender {
     return isSlowCodec(this.#options.compressionType)
   }
 
-  /** Whether a record fits into the batch that is being filled, without its growth. */
+  /** Whether a record fits into the batch that is being filled, without a growth of the limit. */
   hasRoomFor(table: InputTable, row: number): boolean {
     const size = this.#builder?.sizeWithRow(table, row)
     return size !== undefined && size <= this.#options.limit.enoughBytes
@@ -169,7 +193,7 @@ export class BatchAppender {
     })
   }
 
-  /** Appends the records that wait. */
+  /** Finishes the current batch, and appends all batches that wait. */
   flush(): void {
     this.#finishBatch()
     this.appendReady()
@@ -192,7 +216,10 @@ export class BatchAppender {
     this.#gather(builder.uncompressedSize)
   }
 
-  /** Appends one batch as it came. Its header is overwritten; as a follower it keeps its offsets and epoch. */
+  /**
+   * Appends a complete batch from the input. Its header is overwritten, except that as a follower
+   * it keeps its offsets and epoch.
+   */
   appendBatch(
     bytes: Buffer,
     as: 'leader' | 'coordinator' | 'follower',
@@ -239,7 +266,8 @@ export class BatchAppender {
     explain,
     trustsChecksum = false,
   }: Omit<ReadyBatch, 'leaderEpoch'>): void {
-    // The log reads the options of a literal much faster than those of a spread object.
+    // The fields are listed one by one, because the log reads a literal much faster than a spread
+    // object.
     this.#ready.push({
       bytes,
       count,
@@ -251,16 +279,20 @@ export class BatchAppender {
     })
   }
 
-  /** Sizes count before compression, so that the moment of an append does not depend on the pool's threads. */
+  /**
+   * Counts a finished batch, and appends the waiting batches once there are enough. Sizes count
+   * before compression, so that the moment of an append does not depend on the pool's threads.
+   */
   #gather(bytes: number): void {
     this.#readyBytes += bytes
     const most = this.usesPool ? POOLED_BYTES : GATHERED_BYTES
-    // A caller that acts after every append wants to act before the next one.
+    // With `afterAppend`, each batch is appended by itself, because the caller wants to act before
+    // the next one.
     const isEnough = this.#readyBytes >= most || this.#options.afterAppend !== undefined
     if (isEnough) this.appendReady()
   }
 
-  /** Appends the batches that are ready; records whose batch is not full yet continue to wait. */
+  /** Appends the finished batches. Records whose batch is not full yet continue to wait. */
   appendReady(): void {
     this.#options.limit.onProgress(0)
     if (this.#readyBytes === 0) return
@@ -301,7 +333,10 @@ export class BatchAppender {
   }
 }
 
-/** The sequence that a producer's next record has to have: after its last one, or 0. */
+/**
+ * Returns the sequence number that a producer's next record must have: the one after its last, or 0
+ * for a new producer or epoch.
+ */
 export function nextSequenceOf(log: Log, producerId: bigint, producerEpoch: number): number {
   const known = log.producerState.producer(producerId)
   if (known === undefined || known.producerEpoch !== producerEpoch || known.lastSequence < 0)
@@ -309,7 +344,10 @@ export function nextSequenceOf(log: Log, producerId: bigint, producerEpoch: numb
   return incrementSequence(known.lastSequence, 1)
 }
 
-/** Epoch of the last batch in the log; undefined if there is none, or its format has no epochs. */
+/**
+ * Returns the leader epoch of the last batch in the log, or undefined if there is none or its
+ * format has no epochs.
+ */
 export function lastBatchEpoch(log: Log): number | undefined {
   if (log.logEndOffset <= log.logStartOffset) return undefined
   let epoch: number | undefined

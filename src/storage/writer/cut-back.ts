@@ -1,4 +1,9 @@
-/** Removes what the list of an unfinished append names, and nothing that another writer has added since. */
+/**
+ * Rolls back an unfinished append, such as a failed or killed `import`, from its journal
+ * (storage/opening/unfinished.ts). It truncates each log to its old end, and removes the partitions
+ * that the append has created. The journal has the checksum of each of the append's batches, so
+ * records that another writer has added since are recognized, and are never removed.
+ */
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import { closeAfter } from '../../base/close-after.ts'
@@ -44,14 +49,18 @@ import { LogWalk } from '../segments/log-walk.ts'
 import { LISTED_BATCH_BYTES, listedBatch } from './held-batches.ts'
 import type { RootSessionOptions } from './root-session.ts'
 
-/** Where a log ended before an append, as its list has it. A partition that the append creates is listed as null. */
+/**
+ * The end of a log before an append, as the journal stores it. A partition that the append creates
+ * is stored as null instead.
+ */
 export interface ListedEnd {
-  /** The base offset of the active segment. */
+  /** The base offset of the active segment, in decimal. `bytes` is the size of that segment. */
   readonly segment: string
   readonly bytes: number
   readonly endOffset: string
 }
 
+/** A partition's entry in the journal, validated and parsed. */
 interface OldEnd {
   readonly dir: string
   readonly isCreated: boolean
@@ -61,8 +70,9 @@ interface OldEnd {
 }
 
 /**
- * Cuts each log of an append back, removes the partitions that it has created, and then its list. The caller has the
- * lock of the list. Throws InvalidArgumentError before any change if a partition has records of another writer.
+ * Truncates each log of an append to its old end, removes the partitions that the append has
+ * created, and then removes its journal. The caller has the lock of the journal's directory.
+ * @throws InvalidArgumentError before any change, if a partition has records of another writer
  */
 export function takeBackAppend(
   fs: FileSystem,
@@ -106,6 +116,7 @@ export function refuseLiveWriter(fs: FileSystem, dir: string): void {
     throw new PartitionLockedError(`another command is writing ${dir}`, { file: dir })
 }
 
+/** Makes the error for a rollback that is refused. */
 export function notTakenBack(
   fs: FileSystem,
   work: UnfinishedWork,
@@ -117,7 +128,9 @@ export function notTakenBack(
   )
 }
 
-/** Whether a name of a list is an entry of its directory, and leads nowhere else. */
+/**
+ * Whether a name from a journal is that of a directory entry, and cannot lead to another directory.
+ */
 export function isEntryName(name: string): boolean {
   return name === basename(name) && !['', '.', '..'].includes(name)
 }
@@ -141,6 +154,9 @@ function oldEndOf(fs: FileSystem, work: UnfinishedWork, name: string): OldEnd {
 
 type OwnBatchTest = (baseOffset: bigint, crc: number) => boolean
 
+/**
+ * Reads the `batches` file of a journal, and returns a test of whether a batch is recorded in it.
+ */
 function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
   const bytes = fs.exists(path) ? fs.readFile(path, MAX_INT32) : Buffer.alloc(0)
   const listed = new BigUint64Array(Math.floor(bytes.length / LISTED_BATCH_BYTES))
@@ -152,11 +168,14 @@ function ownBatchTest(fs: FileSystem, path: string): OwnBatchTest {
   }
 }
 
-/** Whether the old end is where it was, and every intact batch after it is in the list, also beyond a hole. */
+/**
+ * Whether a log may be rolled back: its old end is where it was, and every intact batch after it is
+ * in the journal, also beyond a hole that a power cut has left.
+ */
 function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
   const bases = segmentBases(fs, end.dir)
   if (!end.isCreated) {
-    // The name of a new, empty segment may not have reached the disk.
+    // An empty active segment may be missing, because its name may not have reached the disk.
     const isThere =
       bases.includes(end.segment) || (end.bytes === 0 && bases.every((base) => base < end.segment))
     const start = ifIntact(() => readStoredStart(fs, end.dir)) ?? 0n
@@ -184,8 +203,9 @@ function hasOnlyOwn(fs: FileSystem, end: OldEnd, isOwn: OwnBatchTest): boolean {
 }
 
 /**
- * Lets the checkpoints of a log directory claim no more than will be left, because that would prove a loss.
- * @param ends by partition; undefined for one that is removed
+ * Lowers the checkpoints of a log directory to the ends that the logs will have after a rollback. A
+ * higher offset would look like proof of lost records.
+ * @param ends the new log end of each partition, or undefined for one that is removed
  */
 export function lowerCheckpoints(
   fs: FileSystem,
@@ -205,8 +225,9 @@ export function lowerCheckpoints(
 }
 
 /**
- * Works on the files, because a log that a power cut has left with holes would not open without consent. The indexes
- * of the segment that is cut are removed, and the next writer or broker rebuilds them.
+ * Truncates a log to its old end. It works on the files directly, because a log that a power cut
+ * has left with holes would not open without the user's consent. The indexes of the truncated
+ * segment are removed, and the next writer or broker rebuilds them.
  */
 function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): void {
   const path = join(dir, logFileName(segment))
@@ -217,7 +238,8 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
   })
   const isLater = ({ kind, baseOffset = -1n }: PartitionFileName): boolean =>
     kind !== 'kraft-snapshot' && baseOffset > (kind === 'snapshot' ? endOffset : segment)
-  // Without a lock the log was closed, so its indexes agree with it.
+  // The indexes stay only if the segment has its old size and no lock is left. The log was then
+  // closed, so its indexes agree with it.
   const isCut = size !== bytes || fs.exists(join(dir, PARTITION_LOCK_NAME))
   const isIndex = ({ kind, baseOffset }: PartitionFileName): boolean =>
     isCut && baseOffset === segment && (kind === 'offset-index' || kind === 'time-index')
@@ -234,7 +256,8 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
       file = unshare(fs, path, file)
       file.truncate(bytes)
     }
-    // An earlier attempt may have cut the file without syncing it.
+    // The file is synced in any case, because an earlier attempt may have truncated it without a
+    // sync.
     file.sync()
   } finally {
     file.close()
@@ -242,9 +265,10 @@ function cutBack(fs: FileSystem, { dir, segment, bytes, endOffset }: OldEnd): vo
 }
 
 /**
- * Removes the directory of an append that has no list any more, and the `kafkats-unfinished` if that is empty then.
- * Kafka does not start beside one, so the removal is durable.
- * @param lock of the directory; without it, only what is empty is removed
+ * Removes the `append.N` directory of an append whose journal is gone, and the `kafkats-unfinished`
+ * if that is then empty. The removal is durable, because Kafka does not start with such a directory
+ * in a log directory.
+ * @param lock the lock of the append's directory. Without it, only empty directories are removed.
  */
 export function removeAppendFolder(
   fs: FileSystem,

@@ -1,4 +1,8 @@
-/** Lets any thread plan the repair of a partition while the command changes its log directory. */
+/**
+ * Lets any thread plan the repair of a partition while the command changes the log directory. The
+ * files that all partitions share, such as the checkpoints, are read once, and every plan sees that
+ * frozen copy.
+ */
 import { basename, join } from 'node:path'
 import { META_PROPERTIES_NAME } from '../checkpoints/meta-properties.ts'
 import {
@@ -23,18 +27,23 @@ const OTHER_CHECKPOINTS = [
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ]
 
-/** The files that the partitions of a log directory share, as plain data. */
+/**
+ * The files that the partitions of a log directory share, as plain data that can be sent to a
+ * worker.
+ */
 export interface RootFiles {
   readonly dir: string
-  /** By path; undefined for a file that is absent. */
+  /** The bytes of each file by its path, with undefined for a file that is absent. */
   readonly bytes: ReadonlyMap<string, Uint8Array | undefined>
-  /** Undefined if their file is absent. */
+  /** The recovery points by `topic-partition`, or undefined if their file is absent. */
   readonly recoveryPoints: ReadonlyMap<string, bigint> | undefined
 }
 
 /**
- * Throws CorruptCheckpointError.
- * @returns undefined if setting one recovery point would change the lines of others, such as their line ends
+ * Reads the shared files of a log directory.
+ * @returns undefined if the recovery points are not in the form that kafkats writes, so that
+ * setting one would also change the lines of others, such as their line ends
+ * @throws CorruptCheckpointError if a checkpoint is damaged
  */
 export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefined {
   const read = (path: string): Buffer | undefined =>
@@ -47,7 +56,8 @@ export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefine
   }
   const path = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
   const points = read(path)
-  // The command removes a draft that a writer has left, once and not for each partition.
+  // A `.tmp` file that a writer has left is hidden from the plans. The command removes it once, and
+  // not for each partition.
   bytes.set(path + TMP_SUFFIX, undefined)
   if (points === undefined) return { dir, bytes, recoveryPoints: undefined }
   const recoveryPoints = parseOffsets(points, path)
@@ -56,9 +66,9 @@ export function readRootFiles(fs: FileSystem, dir: string): RootFiles | undefine
 }
 
 /**
- * The disk with the files of a log directory as they once were, and without its lock. It is only
- * read. The recovery points have the line of one partition alone, so that the cost of a plan does
- * not grow with the number of partitions.
+ * A read-only view of the disk with the frozen files of a log directory, and without its lock. The
+ * recovery point checkpoint has only the line of one partition, so that the cost of a plan does not
+ * grow with the number of partitions.
  */
 export class FixedRootFileSystem extends ForwardingFileSystem {
   readonly #files: RootFiles
@@ -84,7 +94,10 @@ export class FixedRootFileSystem extends ForwardingFileSystem {
     )
   }
 
-  /** The bytes are the version, so each checkpoint is parsed once for all partitions. */
+  /**
+   * Returns the frozen bytes of a file. They also serve as its version, so each checkpoint is
+   * parsed once for all partitions.
+   */
   versionOf(path: string): Uint8Array | undefined {
     return path === this.#pointsPath ? this.#points : this.#files.bytes.get(path)
   }
@@ -108,6 +121,10 @@ export class FixedRootFileSystem extends ForwardingFileSystem {
     return this.#holding(path).readFile(path, maxBytes)
   }
 
+  /**
+   * Returns a file system that has the file at `path`: an in-memory one for a frozen file, and
+   * otherwise the disk.
+   */
   #holding(path: string): FileSystem {
     if (!this.#isFound(path)) return this.below
     const memory = new OverlayFileSystem(this)

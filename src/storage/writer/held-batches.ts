@@ -1,3 +1,8 @@
+/**
+ * Enforces the write-ahead rule of a journaled append (storage/writer/listed-append.ts): a batch
+ * reaches its segment only after its checksum is durable in the rollback journal. Batches are
+ * buffered in memory, so that many share one sync of the journal.
+ */
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { performance } from '../../base/platform/timers.ts'
 import { CRC_POSITION, LOG_OVERHEAD_BYTES, SIZE_POSITION } from '../../records/layout.ts'
@@ -5,22 +10,31 @@ import { syncAside } from '../files/file-operations.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { ForwardingFile } from '../files/forwarding.ts'
 
-/** So many bytes, or the batches of so much time, share one sync of the list. */
+/**
+ * The most bytes that are buffered for one sync of the journal. The next constant limits the time
+ * in the same way.
+ */
 const HELD_BYTES = 16 * 1024 * 1024
 const HELD_MS = 250
 
-/** A batch is listed as the lower half of its base offset, followed by its checksum. */
+/**
+ * The size of a batch's entry in the journal, which has the lower 32 bits of its base offset,
+ * followed by its checksum.
+ */
 export const LISTED_BATCH_BYTES = 8
 
-/** What the list has of a batch, as one number. */
+/** Returns the journal's entry for a batch as one number. */
 export function listedBatch(baseOffset: bigint, crc: number): bigint {
   return (BigInt.asUintN(32, baseOffset) << 32n) | BigInt(crc >>> 0)
 }
 
 interface BatchList {
-  /** Makes durable whatever must be known before any file of a partition speaks of a new batch. */
+  /**
+   * Makes the journal's entries for the partitions durable. It is called before a batch is
+   * buffered, because from then on a partition's other files may refer to that batch.
+   */
   beforeHolding(): void
-  /** Adds batches to the list, durably. */
+  /** Adds the entries of some batches to the journal, durably. */
   list(batches: Buffer): void
 }
 
@@ -31,9 +45,9 @@ interface HeldWrite {
 }
 
 /**
- * Keeps the batches that are appended to some segments in memory until a list has them on the disk. Any other use of
- * such a file writes them first. If that fails, each file that lacks a batch fails from then on, so that no log counts
- * as closed without it.
+ * Buffers the batches that are appended to some segments until the journal has them on the disk.
+ * Any other use of such a file writes its batches first. If a write fails, each file that lacks a
+ * batch fails from then on, so that no log counts as closed without it.
  */
 export class HeldBatches {
   readonly #list: BatchList
@@ -48,7 +62,11 @@ export class HeldBatches {
     this.#list = list
   }
 
-  /** @param isAppended whether the writes to the file are whole batches at its end by now */
+  /**
+   * Wraps an open segment so that its appends are buffered.
+   * @param isAppended returns whether the file's writes are by now whole batches at its end. Until
+   * then, as during recovery, they are passed on.
+   */
   over(file: OpenFile, isAppended: () => boolean): OpenFile {
     return new HoldingFile(file, this, isAppended)
   }
@@ -75,7 +93,9 @@ export class HeldBatches {
     if (performance.now() - this.#sinceMs >= HELD_MS) this.#write()
   }
 
-  /** Returns when a file has all its batches, or throws why it lacks some. */
+  /**
+   * Writes the buffered batches if a file has any, and throws the failure if the file lacks some.
+   */
   settle(file: OpenFile): void {
     if (this.#waiting.has(file)) this.#write()
     if (this.#failures.has(file)) throw this.#failures.get(file)
@@ -104,6 +124,7 @@ export class HeldBatches {
   }
 }
 
+/** Returns the journal's entries for all batches in the writes. */
 function listedBatchesOf(writes: readonly HeldWrite[]): Buffer {
   const halves: number[] = []
   for (const { bytes } of writes)

@@ -21,41 +21,55 @@ import { HeldBatches } from './held-batches.ts'
 import type { RootSessionOptions } from './root-session.ts'
 import { type ListedEnd, removeAppendFolder, takeBackAppend } from './cut-back.ts'
 
-/** One partition directory, or any partitions of a directory. */
+/** The target of an append: one partition directory, or any partitions of a directory. */
 export type AppendPlace = { readonly dir: string } | { readonly root: string }
 
 /**
- * The file system of an append that is all or nothing. Each change reaches the disk only after the list has it: a
- * partition that is created, the end of a log that is continued, and the checksum of each batch. So the append can be
- * taken back after a kill or a power cut, and its batches can be told from those of any later writer.
+ * The file system of an append that is all or nothing, such as `import`. Each change reaches the
+ * disk only after the rollback journal has it (storage/opening/unfinished.ts): a partition that is
+ * created, the old end of a log that is continued, and the checksum of each batch. The append can
+ * therefore be rolled back after a failure, a kill or a power cut, and its batches can be told from
+ * those of any later writer.
  *
- * Nothing is written before the first change. Call {@link finish} or {@link takeBack} when all logs are closed.
+ * The journal is not created before the first change. Call {@link finish} or {@link rollBack} when
+ * all logs are closed.
  */
 export class ListedAppend extends ForwardingFileSystem {
   readonly #command: string
   /** The directory that gets the `kafkats-unfinished`. */
   readonly #base: string
-  /** The one partition, if the append has no others. */
+  /** The path of the partition, if the append has only one. */
   readonly #only: string | undefined
   readonly #folder: string
   readonly #list: string
   readonly #mtimeMs: number | undefined
-  /** The directories above the list that are missing, the deepest first. */
+  /**
+   * The missing directories above the journal, the deepest first. They are removed again if they
+   * stay empty.
+   */
   readonly #created: string[] = []
-  /** What the list has or is about to get, by the path of each partition. */
+  /**
+   * The entries that the journal has or is about to get, by the path of each partition. Null stands
+   * for a new partition.
+   */
   readonly #ends = new Map<string, ListedEnd | null>()
+  /** The lines of the journal that are not written yet. */
   #unwritten = ''
   readonly #batches: HeldBatches
   #lock: PartitionLock | undefined
   readonly #files = new Map<string, { readonly file: OpenFile; size: number }>()
 
-  /** @param command the words by which the same command knows the list, and by which a refusal names it */
+  /**
+   * @param command the command line by which the same command recognizes the journal when it is run
+   * again, and by which a refusal names it
+   */
   constructor(fs: FileSystem, place: AppendPlace, command: string) {
     super(fs)
     this.#command = command
     const path = inStoredCase(resolve('dir' in place ? place.dir : place.root))
     this.#only = 'dir' in place ? path : undefined
-    // A partition that exists may be the only directory that the user may write to.
+    // The journal goes beside a new partition, or one in a log directory. Any other partition gets
+    // it inside, because that may be the only directory that the user may write to.
     const isBeside = 'dir' in place && (!fs.exists(path) || dataRootOf(fs, path) !== undefined)
     this.#base = isBeside ? dirname(path) : path
     const id = crc32(Buffer.from(isBeside ? `${command}/${basename(path)}` : command))
@@ -69,13 +83,15 @@ export class ListedAppend extends ForwardingFileSystem {
     })
   }
 
-  /** Lists partitions that are about to be created. For many, this saves a sync for each. */
+  /**
+   * Journals partitions that are about to be created. Passing many at once saves a sync for each.
+   */
   willCreate(dirs: readonly string[]): void {
     for (const dir of dirs) this.#add(join(inStoredCase(dirname(dir)), basename(dir)), null)
     this.#writeList()
   }
 
-  /** Call it for each log before its first append. */
+  /** Journals the present end of a log. Call it for each log before its first append. */
   willContinue({ dir, segments, logEndOffset }: Log): void {
     const { baseOffset = 0n, size = 0 } = segments.at(-1) ?? {}
     this.#add(dir, { segment: String(baseOffset), bytes: size, endOffset: String(logEndOffset) })
@@ -113,7 +129,8 @@ export class ListedAppend extends ForwardingFileSystem {
     const fs = this.below
     makeDurableDirectory(fs, this.#folder)
     const lock = PartitionLock.acquire(fs, this.#folder)
-    // The same command may have begun at the same time, and have been killed.
+    // The same command may have begun at the same time and been killed, and its journal must not be
+    // overwritten.
     const other = unfinishedIn(fs, this.#base).find(({ path }) => path === this.#list)
     if (other !== undefined) {
       lock.release()
@@ -139,7 +156,10 @@ export class ListedAppend extends ForwardingFileSystem {
     open.size += bytes.length
   }
 
-  /** Makes the append count. If that throws, it is still unfinished, and can be taken back. */
+  /**
+   * Commits the append, by durably renaming its journal away. If that throws, the append is still
+   * unfinished, and can be rolled back.
+   */
   finish(): void {
     const fs = this.below
     this.#closeFiles()
@@ -154,7 +174,7 @@ export class ListedAppend extends ForwardingFileSystem {
     this.#leave()
   }
 
-  /** Removes whatever is left of the append. If that throws, the list stays. */
+  /** Rolls back whatever the append has written. If that throws, the journal stays. */
   takeBack(options: RootSessionOptions): void {
     const fs = this.below
     OWN_LISTS.delete(this.#list)
@@ -184,7 +204,8 @@ export class ListedAppend extends ForwardingFileSystem {
       for (const dir of this.#created)
         if (fs.exists(dir) && fs.list(dir).length === 0) fs.removeDirectory(dir)
     } catch (error) {
-      // What stays without a list counts as nothing, and must not make a finished append look failed.
+      // A failure is ignored. Leftovers without a journal have no effect, and must not make a
+      // finished append look failed.
       if (!(error instanceof StorageIoError)) throw error
     }
   }

@@ -1,3 +1,9 @@
+/**
+ * Makes the repair of thousands of partitions fast, by locking their log directory once, and by
+ * batching their syncs and recovery points. `recover` and `reindex` use it. Side files are the
+ * indexes, snapshots and checkpoints beside the segments, and a draft is the `.tmp` file that will
+ * be renamed over one (storage/writer/side-change.ts).
+ */
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { RECOVERY_POINT_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
@@ -29,7 +35,7 @@ import {
 const OFFSET_CHECKPOINT_SUFFIX = '-offset-checkpoint'
 
 /**
- * What the change of a partition may leave to the end of the command.
+ * The work that the change of a partition may defer to the end of the command:
  *
  *   nothing         every file is written and synced at once, after all that was deferred before
  *   recovery-point  the partition's files are synced at once, and its recovery point rises later
@@ -38,38 +44,47 @@ const OFFSET_CHECKPOINT_SUFFIX = '-offset-checkpoint'
 export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
 
 /**
- * The disk as a command sees it that changes many partitions of one log directory, one after the
+ * The file system of a command that changes many partitions of one log directory, one after the
  * other. It takes the lock of the log directory once, and writes the recovery points once, after
  * the files that they vouch for are durable.
  *
- * Each partition finds the log directory as if the ones before it had been finished alone: the
- * recovery points have risen, and nobody holds the lock. So no plan takes this command for a live
- * writer, which would hide a lost end. After {@link changeSideFiles} that holds only from
- * {@link settle} on. The owner calls {@link close}.
+ * Each partition sees the log directory as if the earlier ones had been repaired by separate
+ * commands: their recovery points have risen, and nobody holds the lock. No plan therefore takes
+ * this command for a live writer, which would hide that a log has lost its end. After
+ * {@link changeSideFiles} that holds only from {@link settle} on. The owner calls {@link close}.
  */
 export class LockedRoot extends ForwardingFileSystem {
   readonly dir: string
   readonly #lockPath: string
   readonly #recoveryPoints: string
-  /** Undefined if each partition syncs its own files. */
+  /** The deferred syncs. It is undefined if each partition syncs its own files. */
   readonly #syncs: DeferredSyncs | undefined
   #lock: RootLock | undefined
-  /** Has the lock that each partition takes, and the recovery points that have yet to be written. */
+  /**
+   * The overlay with the lock file that each partition's writer takes, and the recovery points that
+   * have yet to be written.
+   */
   #memory: OverlayFileSystem
-  /** A change is being made that has so far changed the log directory only in memory. */
+  /**
+   * Whether the running change has so far changed the log directory's own entries only in memory,
+   * so that they need no sync.
+   */
   #isRootUnchanged = false
   /** The partition directory whose syncs are being deferred. */
   #unsyncedDir: string | undefined
-  /** The partition directories that have deferred something. */
+  /** The partition directories that have deferred work. */
   #waiting: string[] = []
-  /** The changes whose files wait for {@link nameDrafts}. */
+  /** The changes whose drafts wait for {@link renameDrafts}. */
   #drafted: SideChange[] = []
-  /** Recovery points that are not yet in `#memory`. */
+  /** The recovery points that are not yet in `#memory`. */
   #rising: RisingPoints
   /** The partition directories whose change may not be on the disk, with the reason. */
   readonly failures = new Map<string, StorageIoError>()
 
-  /** @param options.defersSyncs there are enough partitions for a sync of the whole disk */
+  /**
+   * @param options.defersSyncs whether there are enough partitions to make a sync of the whole disk
+   * worthwhile
+   */
   constructor(below: FileSystem, dir: string, options: { readonly defersSyncs: boolean }) {
     super(below)
     this.dir = dir
@@ -84,19 +99,25 @@ export class LockedRoot extends ForwardingFileSystem {
     return this.#lock !== undefined
   }
 
-  /** Whether some changed files lack their names. */
+  /** Whether some drafts wait to be renamed. */
   get hasDrafts(): boolean {
     return this.#drafted.length > 0
   }
 
-  /** Throws PartitionLockedError if a broker or another writer has the log directory. */
+  /**
+   * Locks the log directory, unless it is locked already. Throws PartitionLockedError if a broker
+   * or another writer has it.
+   */
   lock(locking: Parameters<typeof lockDataRoot>[2]): void {
     if (this.#lock !== undefined) return
     this.#lock = lockDataRoot(this.below, this.dir, locking)
     this.#clearMemory()
   }
 
-  /** Changes a partition. Throws as {@link lock}. */
+  /**
+   * Runs `work`, which changes the partition in `dir` through this file system. Throws as
+   * {@link lock} does.
+   */
   change(
     { dir, deferral }: { readonly dir: string; readonly deferral: Deferral },
     locking: Parameters<typeof lockDataRoot>[2],
@@ -116,8 +137,9 @@ export class LockedRoot extends ForwardingFileSystem {
   }
 
   /**
-   * Changes a partition from its plan. The caller has called {@link lock}.
-   * @param deferral with `syncs`, the files that need a draft may wait for {@link nameDrafts}
+   * Writes the planned side files of a partition, without opening its log. The caller has called
+   * {@link lock}.
+   * @param deferral with `syncs`, the drafts may wait for {@link renameDrafts}
    */
   changeSideFiles(change: SideChange, deferral: Exclude<Deferral, 'nothing'>): void {
     if (deferral === 'syncs' && this.#syncs?.takes(change.dir) === true) {
@@ -127,12 +149,15 @@ export class LockedRoot extends ForwardingFileSystem {
     this.#waiting.push(change.dir)
   }
 
-  /** For the partition of the last {@link changeSideFiles}. */
+  /**
+   * Raises the recovery point of the partition of the last {@link changeSideFiles}, and returns the
+   * change of the checkpoint for the report.
+   */
   raise(point: RaisedPoint): FileChange {
     return this.#rising.raise(point)
   }
 
-  /** Gives the drafts of all partitions their names, with a sync of the disk before each step. */
+  /** Renames the drafts of all partitions into place, with a sync of the disk before each step. */
   nameDrafts(): void {
     const drafted = this.#drafted.splice(0)
     const steps = drafted.map(namingSteps)
@@ -142,7 +167,8 @@ export class LockedRoot extends ForwardingFileSystem {
         const [first] = step
         if (first === undefined) continue
         this.#syncs?.sync()
-        // The next sync reports only what fails after the disk was opened again.
+        // This opens the disk again before the renames, because the next sync reports only failures
+        // that come after that.
         this.#syncs?.takes(dirname(first.path))
         nameSideFiles(this.below, step)
       }
@@ -152,13 +178,16 @@ export class LockedRoot extends ForwardingFileSystem {
     }
   }
 
-  /** Lets the next partition find the log directory as if all before it had been finished alone. */
+  /**
+   * Applies the pending renames and recovery points, so that the next partition sees the earlier
+   * ones as finished.
+   */
   settle(): void {
     this.nameDrafts()
     this.#rising.write()
   }
 
-  /** Does what was deferred, and lets others into the log directory. */
+  /** Does all deferred work, and unlocks the log directory. */
   close(): void {
     if (this.#lock === undefined) return
     try {
@@ -183,7 +212,10 @@ export class LockedRoot extends ForwardingFileSystem {
     }
   }
 
-  /** The recovery points stay as the disk has them, so a broker recovers the logs that were waiting. */
+  /**
+   * Records a failure for all partitions with deferred work. Their recovery points stay as the disk
+   * has them, so a broker recovers those logs.
+   */
   #fail(error: unknown): void {
     const waiting = this.#waiting
     this.#clearMemory()
@@ -214,16 +246,22 @@ export class LockedRoot extends ForwardingFileSystem {
     return this.#isInMemory(path) ? this.#memory : this.below
   }
 
-  /** {@link #of} for a name that is about to change, as that of the clean marker does. */
+  /**
+   * Works as {@link #fileSystemFor} for a name that is about to change, as that of the clean marker
+   * does.
+   */
   #changing(path: string): FileSystem {
     const fs = this.#of(path)
     if (fs === this.below && dirname(path) === this.dir) this.#isRootUnchanged = false
     return fs
   }
 
-  // The file system
+  // The methods of `FileSystem` follow.
 
-  /** While a change is deferred, no checkpoint of the log directory changes on the disk. */
+  /**
+   * Returns a version for the offset checkpoints while work is deferred, because none of them
+   * changes on the disk in that time.
+   */
   versionOf(path: string): object | undefined {
     const isKnown =
       this.#waiting.length > 0 &&

@@ -1,3 +1,9 @@
+/**
+ * Plans how a `PartitionWriter` opens its log. The log is first loaded in a trial, which is a
+ * rehearsal in memory (storage/opening/trial.ts). The plan has the permit for the truncations that
+ * recovery needs, called cuts, a way to back up the bytes that they remove, and a way to undo the
+ * opening if nothing is appended.
+ */
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
@@ -17,50 +23,66 @@ import type { FileChange, OverlayFileSystem } from '../files/overlay-file-system
 import { hiddenRecords } from '../opening/hidden-records.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** What opening a log has cut. */
+/** The result of the cuts that opening a log has made. */
 export interface OpeningCut {
-  /** Keeps the bytes: `kafkats-cut-<time>` in the directory of the partition. */
+  /**
+   * The backup with the removed bytes, which is `kafkats-cut-<time>` in the partition directory.
+   */
   readonly backup: string
   readonly validRecords: number
 }
 
 export interface OpeningPlan {
   readonly permit: Permit
-  /** Keeps the bytes that opening cuts from logs. Undefined if there are none. */
+  /**
+   * Backs up the bytes that opening will cut from the log. Returns undefined if there are none, or
+   * no backup is wanted.
+   */
   readonly keep: () => OpeningCut | undefined
   /**
-   * Puts the directory back after the log was opened and closed, and nothing was appended. Undefined if that would bring back
-   * what had to be repaired.
+   * Puts the directory back as it was, after the log was opened and closed and nothing was
+   * appended. It is undefined if that would bring back what had to be repaired.
    */
   readonly restore: (() => void) | undefined
 }
 
-/** What a writer knows of the offsets that its log has lost. */
+/** The offsets that a writer knows its log to have lost. */
 export interface KnownLosses {
-  /** @param tried undefined if the directory does not exist */
+  /**
+   * Returns the lost offsets that the user must agree to give up.
+   * @param tried the log as the trial has left it, or undefined if the directory does not exist
+   */
   needingConsent(tried: TriedLog | undefined): readonly LostOffsets[]
-  /** Removes their proof. The log is locked, and is loaded next. */
+  /**
+   * Removes the files that prove the loss. It is called when the log is locked, right before it is
+   * loaded.
+   */
   giveUp(fs: FileSystem): void
 }
 
 export interface OpeningOptions extends Omit<LogOptions, 'readOnly'> {
-  /** The command on whose behalf a backup is kept of what opening cuts. */
+  /**
+   * The name of the command, for the backup of the bytes that opening cuts. Without it, no backup
+   * is kept.
+   */
   readonly keepCutsFor?: string | undefined
-  /** A log whose first append was torn is emptied, and not refused. */
+  /** Whether a log whose very first batch is torn is emptied, instead of being refused. */
   readonly cutsTornFirstBatch?: boolean | undefined
   readonly losses?: KnownLosses | undefined
-  /** `whole` by default. */
+  /** How much of the last batch is checked. It is `whole` by default. */
   readonly endCheck?: EndCheck | undefined
-  /** What a refusal proposes, if the caller has no `--accept-loss`. */
+  /** Makes the hint of a refusal, for a caller that has no `--accept-loss`. */
   readonly consentHint?: ConsentHint | undefined
 }
 
 /**
- * Opens a log in memory to see whether it opens at all and what a real opening would change.
+ * Opens a log in memory, to see whether it opens at all and what a real opening would change. It
+ * also throws the errors of {@link Log.open}.
  *
- * Throws CorruptBatchError if nothing would be left of files with contents, because they are hardly logs;
- * CorruptIndexError if a closed log would be written over, because its index hides its records; LossNotAcceptedError if valid
- * records or the proof of a loss would go; and what {@link Log.open} throws.
+ * @throws CorruptBatchError if recovery would leave nothing of segments that have bytes, because
+ * those are hardly Kafka's files
+ * @throws CorruptIndexError if appends would overwrite records that the index of a closed log hides
+ * @throws LossNotAcceptedError if valid records or the proof of a loss would be removed
  */
 export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions): OpeningPlan {
   const { losses, keepCutsFor: command } = options
@@ -96,7 +118,10 @@ export function planOpening(fs: FileSystem, dir: string, options: OpeningOptions
   return { permit, keep, restore: isAsItWas ? restoring(fs, dir, trial.fs) : undefined }
 }
 
-/** The overlay then has the directory as it is after the log was closed again. */
+/**
+ * Loads and closes the log in the trial, whose overlay then has the directory as it is after a
+ * close.
+ */
 function loadIn(
   trial: Trial,
   dir: string,
@@ -111,7 +136,10 @@ function loadIn(
   return { loadFindings, sizeInBytes }
 }
 
-/** Whether a file begins with the offset in its name, as far as those bytes have reached the disk. */
+/**
+ * Whether a segment begins with the base offset in its name. Zero bytes match too, because they may
+ * not have reached the disk.
+ */
 export function beginsLikeLog(fs: FileSystem, path: string): boolean {
   const [found, expected] = [zeroedBuffer(8), zeroedBuffer(8)]
   expected.writeBigInt64BE(offsetOfFileName(basename(path)) ?? 0n)
@@ -119,7 +147,10 @@ export function beginsLikeLog(fs: FileSystem, path: string): boolean {
   return found.every((byte, at) => byte === 0 || byte === expected[at])
 }
 
-/** Keeps in memory what is about to change beside the logs, and when it changed before. */
+/**
+ * Saves in memory the side files that the opening will change, with their modification times, and
+ * returns the function that restores them.
+ */
 function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => void {
   const names = new Set(fs.list(dir))
   const isHere = (path: string): boolean => dirname(path) === dir && names.has(basename(path))
@@ -139,7 +170,7 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
   }
 }
 
-/** A file without the zeros at its end, of which a preallocated index has megabytes. */
+/** Reads a file without the zeros at its end, of which a preallocated index has megabytes. */
 function readUsedBytes(fs: FileSystem, path: string): Buffer {
   return closeAfter(fs.open(path, 'read'), (file) => {
     const bytes = zeroedBuffer(usedSlots(file, file.size(), 1))
@@ -149,18 +180,19 @@ function readUsedBytes(fs: FileSystem, path: string): Buffer {
 }
 
 /**
- * Keeps the bytes that logs of a partition are about to lose, under `kafkats-cut-<time>` in its directory.
- * @returns the backup directory; undefined if there is nothing to keep
+ * Backs up the bytes that the segments of a partition are about to lose, under `kafkats-cut-<time>`
+ * in its directory.
+ * @returns the backup directory, or undefined if there is nothing to keep
  */
 export function keepCuts(
   fs: FileSystem,
   dir: string,
   cuts: readonly FileChange[],
   options: {
-    /** Why. */
+    /** The loader's findings, which give the manifest the reason for each cut. */
     readonly findings: readonly LoadFinding[]
     readonly command: string
-    /** Milliseconds since 1970. */
+    /** The time of the backup, in milliseconds since 1970. */
     readonly now: bigint
   },
 ): string | undefined {

@@ -1,3 +1,9 @@
+/**
+ * Opens one partition for a command or for `openLog` to write in place, whether it lies in a
+ * broker's log directory or alone. Before anything changes, the opening is planned in a trial,
+ * which is a rehearsal in memory. The plan has the permit for the truncations that recovery may
+ * make (storage/writer/opening-backup.ts).
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { lowest } from '../../base/collections/highest.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
@@ -30,54 +36,80 @@ import {
 import { recoveringFrom } from '../checkpoints/recovery-point.ts'
 
 export interface PartitionWriterOptions extends OpeningOptions {
-  /** Write in a log directory although its `.lock` may be a broker's. */
+  /**
+   * Whether the user asserts that no broker runs, so that a log directory is written although its
+   * `.lock` may be a broker's.
+   */
   readonly brokerIsStopped?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
   /**
-   * What `lockLeftoversIn` has found in the log directory, from a caller that locks it many times.
+   * The result of `lockLeftoversIn` for the log directory, from a caller that locks it many times.
    * @internal
    */
   readonly lockLeftovers?: readonly string[] | undefined
-  /** From a caller that has made the trial. Otherwise the log is opened in memory first, so that a refusal keeps every byte. */
+  /**
+   * The permit of a caller that has made the trial itself. Without it, the log is opened in memory
+   * first, so that a refusal changes no byte.
+   */
   readonly permit?: Permit | undefined
-  /** What {@link PartitionWriter.ensureOpens} has returned for the same options, if the directory has not changed since. */
+  /**
+   * The plan that {@link PartitionWriter.ensureOpens} has returned for the same options, if the
+   * directory has not changed since.
+   */
   readonly plan?: OpeningPlan | undefined
-  /** Outside a log directory, recovery begins at the partition's own recovery point, and not at its start. */
+  /**
+   * Whether, outside a log directory, recovery begins at the recovery point in the partition's
+   * `kafkats-checkpoint`, and not at the log start.
+   */
   readonly usesOwnRecoveryPoint?: boolean | undefined
-  /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
+  /**
+   * The session that holds the log directory's lock, if several of its partitions are written at
+   * once. Its owner ends it.
+   */
   readonly rootSession?: RootSession | undefined
-  /** The writers of a thread that give this share the lock of their log directory, until the last has ended. */
+  /**
+   * Whether this writer shares the lock of its log directory with the other writers of this thread
+   * that set this option. The lock is released when the last has ended.
+   */
   readonly sharesRoot?: boolean | undefined
 }
 
 interface OpenedFolder extends Partial<Pick<OpeningPlan, 'restore'>> {
-  /** When its names changed last, before it was opened. */
+  /** The modification time of the partition directory before it was opened. */
   readonly mtimeMs: number | undefined
   readonly log: Log
   readonly cut: OpeningCut | undefined
   readonly created: string | undefined
-  /** The log end, if the checkpointed high watermark lies beyond it. */
+  /** The log end, if the checkpointed high watermark lies beyond it and must be lowered to it. */
   readonly committedEnd?: bigint | undefined
 }
 
 /**
- * A partition opened for writing in place. In a log directory it takes log start, recovery point and clean state from
- * there, keeps brokers and other writers apart, and leaves the root as a broker expects it: the clean marker is gone
- * while something may be half written, and back only after everything was flushed and closed.
+ * A partition that is open for writing in place. In a log directory it takes its log start,
+ * recovery point and clean state from there, and keeps brokers and other writers out.
+ *
+ * It leaves the log directory as a broker expects it. The clean marker, `.kafka_cleanshutdown`, is
+ * absent while something may be half written, and is put back only after everything was flushed and
+ * closed.
  */
 export class PartitionWriter {
   readonly log: Log
   readonly offsets: StoredOffsets
-  /** What opening the log had to cut. */
+  /**
+   * The backup of the bytes that opening the log had to truncate, or undefined if there is none.
+   */
   readonly cut: OpeningCut | undefined
   readonly #fs: FileSystem
-  /** The highest directory that opening created; undefined if the partition directory was there. */
+  /**
+   * The highest directory that the opening has created, or undefined if the partition directory
+   * existed.
+   */
   readonly #created: string | undefined
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
   readonly #root: RootSession | undefined
   readonly #committedEnd: bigint | undefined
-  /** This writer has yet to end its use of the session. */
+  /** Whether this writer still has to end its use of the log directory's session. */
   #ownsRoot: boolean
 
   private constructor(
@@ -101,7 +133,10 @@ export class PartitionWriter {
     this.#committedEnd = opened.committedEnd
   }
 
-  /** Throws PartitionLockedError if a broker or another writer has the log directory, and what {@link Log.open} throws. */
+  /**
+   * Opens a partition for writing. Throws PartitionLockedError if a broker or another writer has
+   * the log directory, and the errors of {@link Log.open}.
+   */
   static open(dir: string, options: PartitionWriterOptions = {}): PartitionWriter {
     const fs = options.fs ?? diskFileSystem
     const path = inStoredCase(resolve(dir))
@@ -120,14 +155,17 @@ export class PartitionWriter {
     const ownsRoot = options.rootSession === undefined
     session.lock()
     const { spaceError } = session
-    // An append cannot succeed then, and the clean marker could not be put back. A repair may still free space.
+    // If the disk is too full even for the lock, an append cannot succeed, and the clean marker
+    // could not be put back. A repair, which has no `keepCutsFor`, continues because it may free
+    // space.
     if (spaceError !== undefined && options.keepCutsFor !== undefined) {
       if (ownsRoot) session.end()
       throw spaceError
     }
     const damaged = plan.permit.damagedEndOf(path)?.segment
     const recoveryPoint = lowest(options.recoveryPoint ?? noted, damaged)
-    // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
+    // The checkpoint is first lowered to where recovery begins. If the recovery is interrupted,
+    // nobody may trust the indexes that it has emptied.
     const beforeLoad = (opening: FileSystem): void => {
       options.beforeLoad?.(opening)
       if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
@@ -143,7 +181,8 @@ export class PartitionWriter {
       const committedEnd = highWatermark > logEndOffset ? logEndOffset : undefined
       return new PartitionWriter(fs, { ...opened, committedEnd }, session, ownsRoot)
     } catch (error) {
-      // Another writer in the directory: nothing was changed, so the marker is still right.
+      // If another writer has the partition, nothing was changed, so the clean marker may come
+      // back.
       if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
       if (ownsRoot) session.end()
       throw error
@@ -151,8 +190,10 @@ export class PartitionWriter {
   }
 
   /**
-   * Throws what {@link open} would refuse a directory with, and changes nothing.
-   * @param state what the log directory records of it, from a caller that looks at many partitions
+   * Plans the opening without changing anything, and throws the error with which {@link open} would
+   * refuse the directory.
+   * @param state the offsets that the log directory records for the partition, from a caller that
+   * examines many partitions
    */
   static ensureOpens(dir: string, options: PartitionWriterOptions, state?: RootState): OpeningPlan {
     const fs = options.fs ?? diskFileSystem
@@ -165,15 +206,17 @@ export class PartitionWriter {
     return planned(fs, path, logOptions)
   }
 
-  /** Where the partition is in a log directory. */
+  /** The partition's log directory, or undefined if it is in none. */
   get root(): string | undefined {
     return this.#root?.dir
   }
 
   /**
-   * Closes the log. In a log directory everything is flushed, the recovery point is written, and the clean marker put back
-   * if it was there; if that fails the marker stays away, so that the broker recovers.
-   * @param options.isOnlyReplica no follower has to fetch the records, so the checkpointed high watermark becomes the log end
+   * Closes the log. In a log directory everything is flushed, the recovery point is written, and
+   * the clean marker is put back if it was there. If that fails, the marker stays absent, so that
+   * the broker recovers.
+   * @param options.isOnlyReplica whether no follower has to fetch the records, so that the
+   * checkpointed high watermark becomes the log end
    */
   close(options: { readonly flush: boolean; readonly isOnlyReplica?: boolean }): void {
     const { log } = this
@@ -187,7 +230,8 @@ export class PartitionWriter {
         log.abandon()
         throw error
       }
-      // A power cut can leave the high watermark beyond the log end, and a broker lowers it when it starts.
+      // A power cut can leave the high watermark beyond the log end. It is lowered here, as a
+      // broker does when it starts.
       if (root !== undefined && this.#committedEnd !== undefined)
         lowerEndCheckpoints(
           this.#fs,
@@ -210,8 +254,9 @@ export class PartitionWriter {
   }
 
   /**
-   * Closes a log to which nothing was appended, and leaves its directory as it was: without what opening created, and with the files
-   * that it changed. What opening had to repair stays repaired, and a directory stays that another writer has taken meanwhile.
+   * Closes a log to which nothing was appended, and restores its directory: it removes what the
+   * opening has created, and puts back the files that it has changed. Repairs of the opening stay,
+   * and so does a directory that another writer has taken meanwhile.
    */
   discard(): void {
     const { log } = this
@@ -230,7 +275,8 @@ export class PartitionWriter {
       }
       if (this.#created !== undefined) removeEmptyLog(this.#fs, log.dir, this.#created)
       else if (!hasFailed) this.#restoreFolder()
-      // A failed append may have left bytes that only recovery can judge.
+      // After a failed append the marker stays absent, because the log may have bytes that only
+      // recovery can judge.
       if (!hasFailed || !this.#fs.exists(log.dir)) root?.bringMarkerBack()
     } finally {
       this.#endRoot()
@@ -242,7 +288,10 @@ export class PartitionWriter {
     if (this.#mtimeMs !== undefined) restoreModified(this.#fs, this.log.dir, this.#mtimeMs)
   }
 
-  /** Closes after a failure, as far as that is possible; the log is recovered when it is opened again. */
+  /**
+   * Closes the log after a failure, as far as that is possible. It is recovered when it is opened
+   * again.
+   */
   abandon(): void {
     this.#root?.keepMarkerAway()
     try {
@@ -253,7 +302,10 @@ export class PartitionWriter {
   }
 }
 
-/** Outside a log directory, the partition has its offsets in a file of its own. */
+/**
+ * Returns the options and the stored offsets of a partition outside a log directory, which has them
+ * in its `kafkats-checkpoint`.
+ */
 function openingAlone(
   fs: FileSystem,
   path: string,
@@ -269,7 +321,10 @@ function openingAlone(
   }
 }
 
-/** @returns also the recovery point and the high watermark that the log directory has noted */
+/**
+ * Returns the options of a partition in a log directory, with its checkpointed recovery point and
+ * high watermark. Throws PartitionLockedError if a broker runs there.
+ */
 function openingInRoot(
   fs: FileSystem,
   root: string,
@@ -285,7 +340,7 @@ function openingInRoot(
     options.rootSession ??
     (options.sharesRoot === true ? RootSession.findShared(fs, root) : undefined)
   if (existing === undefined) RootSession.refuseBroker(fs, root, options)
-  // The writers of a shared session change its checkpoints, so those are read anew.
+  // The state is read anew for a shared session, because its other writers change the checkpoints.
   const state = known ?? options.rootSession?.stateOf(path) ?? readRootState(fs, path)
   const wasClean = existing?.wasClean ?? state?.cleanShutdown === true
   return {
@@ -300,7 +355,10 @@ function openingInRoot(
   }
 }
 
-/** Refuses a directory before anything of it changes, and finds what opening it would cut. */
+/**
+ * Returns the caller's plan, or else makes one in a trial, which refuses a directory before
+ * anything in it changes.
+ */
 function planned(fs: FileSystem, path: string, options: PartitionWriterOptions): OpeningPlan {
   const { permit, plan } = options
   if (plan !== undefined) return plan
@@ -331,7 +389,10 @@ function highestMissing(fs: FileSystem, path: string): string | undefined {
   return parent === path ? path : (highestMissing(fs, parent) ?? path)
 }
 
-/** @param created the highest directory to remove, `dir` or one above it */
+/**
+ * Removes a log without records that the opening has created, unless another writer has taken it.
+ * @param created the highest directory to remove, which is `dir` or one above it
+ */
 function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
   const wasFree = changeIfFree(fs, dir, () => {
     const names = fs.list(dir).filter((name) => name !== PARTITION_LOCK_NAME)
@@ -349,7 +410,7 @@ function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
   }
 }
 
-/** Undefined if another writer has the directory. */
+/** Locks a partition directory. Returns undefined if another writer has it. */
 function lockIfFree(fs: FileSystem, dir: string): PartitionLock | undefined {
   try {
     return PartitionLock.acquire(fs, dir)
@@ -359,7 +420,10 @@ function lockIfFree(fs: FileSystem, dir: string): PartitionLock | undefined {
   }
 }
 
-/** @returns false if another writer has the directory */
+/**
+ * Runs `change` under the lock of a partition directory. Returns false without running it if
+ * another writer has the directory.
+ */
 function changeIfFree(fs: FileSystem, dir: string, change: () => void): boolean {
   const lock = lockIfFree(fs, dir)
   if (lock === undefined) return false

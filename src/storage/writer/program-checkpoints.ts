@@ -1,4 +1,8 @@
-/** Keeps the checkpoints true to a `Log` that a program has opened. */
+/**
+ * Keeps the stored offsets right when a program that uses the library deletes records from a plain
+ * `Log`, or truncates it. Such a `Log` has no `LogManager` and does not hold the lock of its log
+ * directory, so these functions take that lock for a moment.
+ */
 import { basename, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { CheckpointedLog } from '../checkpoints/checkpointed-log.ts'
@@ -16,7 +20,11 @@ import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { dataRootOf } from '../locks/data-root.ts'
 import { RootSession } from './root-session.ts'
 
-/** Stores the log start where `readStoredStart` finds it. Throws PartitionLockedError if the start changes, and a broker or another writer has the log directory. */
+/**
+ * Stores the log start where `readStoredStart` finds it.
+ * @throws PartitionLockedError if the start changes, and a broker or another writer has the log
+ * directory
+ */
 export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
   const { fs, dir } = log
   const before = readStoredStart(fs, dir)
@@ -43,8 +51,10 @@ export function updateLogStart(log: CheckpointedLog, next: OffsetUpdate): void {
 }
 
 /**
- * Lowers what a log directory has checkpointed beyond the end of a log, because it would prove a loss.
- * Throws PartitionLockedError if a checkpoint changes, and a broker or another writer has the log directory.
+ * Lowers the checkpointed high watermark and recovery point of a partition to `endOffset`, because
+ * higher ones would look like proof of lost records.
+ * @throws PartitionLockedError if a checkpoint changes, and a broker or another writer has the log
+ * directory
  */
 export function lowerStoredEnd(fs: FileSystem, dir: string, endOffset: bigint): void {
   const root = dataRootOf(fs, dir)

@@ -1,4 +1,8 @@
-/** Writes the files beside the segments of a partition from a plan, without opening its log. */
+/**
+ * Writes the side files of a partition, which are its indexes, snapshots and leader epochs, from
+ * the plan of a repair, without opening its log. Most files are first written as a draft,
+ * `<path>.tmp`, and are renamed into place once they are durable.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { writeFileAgain } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -7,25 +11,28 @@ import { LOG_SUFFIX, OFFSET_INDEX_SUFFIX, TMP_SUFFIX } from '../files/names.ts'
 
 export interface SideFile {
   readonly path: string
-  /** Undefined removes the file. */
+  /** The new contents of the file, or undefined to remove it. */
   readonly bytes: Uint8Array | undefined
   /**
-   * Set for a file that nobody trusts after a crash. It is written under its own name, and keeps so
-   * many bytes; `new` if it does not exist yet.
+   * Set for a file that needs no draft, because nobody trusts it after a crash. It is written under
+   * its own name, after it was truncated to this many bytes. `new` means that it does not exist
+   * yet.
    */
   readonly inPlaceFrom?: number | 'new' | undefined
 }
 
-/** A change that leaves every segment as it is, as plain data. */
+/**
+ * A change of a partition that leaves every segment as it is, as plain data that a worker can send.
+ */
 export interface SideChange {
   readonly dir: string
   readonly files: readonly SideFile[]
-  /** Files that keep their bytes, and must be durable before the recovery point rises. */
+  /** The files that keep their bytes, and must be durable before the recovery point rises. */
   readonly flushed: readonly string[]
 }
 
 /**
- * The files that are removed, or replaced through a draft, in the order of two steps. The offset
+ * Returns the files that are removed, or replaced through a draft, in two ordered steps. The offset
  * indexes come last, because a broker trusts the other files of a segment that has one.
  */
 export function namingSteps({ files }: SideChange): readonly (readonly SideFile[])[] {
@@ -36,9 +43,11 @@ export function namingSteps({ files }: SideChange): readonly (readonly SideFile[
 }
 
 /**
- * Writes the drafts, and the files that need none. After a failure no draft remains.
+ * Syncs the `flushed` files, and writes the drafts and the files that need none. After a failure no
+ * draft remains.
  *
- * Bytes that are right already are written too. A run that was killed in a failed sync has left them only in the cache.
+ * Bytes that are right already are written too, because a run that was killed during a failed sync
+ * may have left them only in the page cache.
  */
 export function writeSideFiles(fs: FileSystem, change: SideChange): void {
   for (const path of change.flushed) {
@@ -70,7 +79,7 @@ function write(fs: FileSystem, path: string, bytes: Uint8Array, from: number | '
   })
 }
 
-/** Does one of the {@link namingSteps}. All that came before it must be durable. */
+/** Carries out one of the {@link renameSteps}. All that came before it must be durable. */
 export function nameSideFiles(fs: FileSystem, step: readonly SideFile[]): void {
   for (const { path, bytes } of step) {
     if (bytes === undefined) fs.remove(path)

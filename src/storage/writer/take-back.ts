@@ -1,4 +1,9 @@
-/** Takes back the work of commands that were killed. */
+/**
+ * Rolls back the unfinished work of killed commands, such as an `import` or a `copy`, from their
+ * journals (storage/opening/unfinished.ts). It is the entry point for a command that is run again,
+ * and for `recover --take-back`. This file finds the journals and takes the locks.
+ * storage/writer/cut-back.ts rolls back an append, and storage/writer/new-partitions.ts a copy.
+ */
 import { dirname, join } from 'node:path'
 import { isFolder } from '../files/file-operations.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -21,8 +26,11 @@ import { NewPartitions } from './new-partitions.ts'
 import type { RootSessionOptions } from './root-session.ts'
 
 /**
- * Takes back the append of one command, and returns whether it was unfinished.
- * Throws PartitionLockedError if that command still runs, and InvalidArgumentError if others have written since.
+ * Rolls back the unfinished append of an earlier run of the same command, and returns whether there
+ * was one.
+ * @param command the command line that the journal must have
+ * @throws PartitionLockedError if that run is still going on
+ * @throws InvalidArgumentError if others have written to its partitions since
  */
 export function takeBackRepeated(
   fs: FileSystem,
@@ -40,9 +48,9 @@ export function takeBackRepeated(
 }
 
 /**
- * Takes back all that keeps readers from a directory, and removes what killed commands have staged in it.
- * Throws as {@link takeBackRepeated}.
- * @returns the work that was unfinished
+ * Rolls back all unfinished work that keeps readers from a directory, and removes what killed
+ * commands have staged in it. Throws as {@link rollBackEarlierRun} does.
+ * @returns the journals of the work that was rolled back
  */
 export function takeBackAll(
   fs: FileSystem,
@@ -53,7 +61,8 @@ export function takeBackAll(
   const found = [...unfinishedAt(fs, dir), ...unfinishedAmong(fs, dir, names)]
   const taken: UnfinishedWork[] = []
   for (const work of found) {
-    // A copy has its list in each partition directory that existed.
+    // A copy has a journal in each partition directory that existed before it, and rolling back one
+    // removes them all.
     if (!fs.exists(work.path)) continue
     if (work.kind === 'append') clearAppend(fs, dirname(work.path), options)
     else takeBackCopy(fs, work, options)
@@ -65,7 +74,10 @@ export function takeBackAll(
   return taken
 }
 
-/** Removes the partitions of a copy or an adoption. Throws as {@link takeBackRepeated}. */
+/**
+ * Rolls back a copy or an adoption, which removes its partitions. Throws as
+ * {@link rollBackEarlierRun} does.
+ */
 export function takeBackCopy(
   fs: FileSystem,
   copy: UnfinishedWork,
@@ -80,11 +92,16 @@ function appendFoldersIn(fs: FileSystem, dir: string): string[] {
   return names.filter((name) => APPEND_FOLDER.test(name)).map((name) => join(holder, name))
 }
 
-/** @param folder the directory of one append in a `kafkats-unfinished` */
+/**
+ * Locks the directory of an append, rolls the append back if it has a journal, and removes the
+ * directory.
+ * @param appendDir the `append.N` directory in a `kafkats-unfinished`
+ */
 function clearAppend(fs: FileSystem, folder: string, options: RootSessionOptions): void {
   const lock = PartitionLock.acquire(fs, folder)
   try {
-    // The list is read under the lock, because its command may have gone on or finished before.
+    // The journal is read under the lock, because its command may have continued or finished in the
+    // meantime.
     const list = join(folder, APPEND_LIST_NAME)
     const work = unfinishedIn(fs, dirname(dirname(folder))).find(({ path }) => path === list)
     if (work !== undefined) takeBackAppend(fs, work, options)
@@ -95,7 +112,10 @@ function clearAppend(fs: FileSystem, folder: string, options: RootSessionOptions
   removeAppendFolder(fs, folder, lock)
 }
 
-/** A command that is killed before it has a list, or after it, leaves only entries that count as nothing. */
+/**
+ * Removes the entries of a `kafkats-unfinished` that have no journal. A command leaves them if it
+ * is killed before it has written its journal, or after it has removed it.
+ */
 function clearUnlisted(fs: FileSystem, dir: string, options: RootSessionOptions): void {
   const holder = join(dir, UNFINISHED_NAME)
   for (const folder of appendFoldersIn(fs, dir)) clearAppend(fs, folder, options)
