@@ -1,18 +1,22 @@
 import { countWhile } from '../../base/collections/count-while.ts'
 
-/** Both ends are included. */
+/** A range of offsets. Both ends are included. */
 export interface OffsetRange {
   readonly firstOffset: bigint
   readonly lastOffset: bigint
 }
 
-/** Offsets as rising runs, of 16 bytes each outside the heap: a search may find millions. */
+/**
+ * A set of offsets, stored as sorted runs of consecutive offsets. Each run takes 16 bytes outside
+ * the JavaScript heap, because the search of the `erase` command may find millions. Runs neither
+ * overlap nor touch.
+ */
 export class OffsetSet {
-  /** The first and the last offset of each run. */
+  /** The first and the last offset of each run, alternating. */
   #bounds = new BigInt64Array(64)
   #runCount = 0
 
-  /** The ranges may overlap, and come in any order. */
+  /** Builds a set from ranges, which may overlap and come in any order. */
   static of(ranges: readonly OffsetRange[]): OffsetSet {
     const set = new OffsetSet()
     const rising = ranges.toSorted((a, b) => (a.firstOffset < b.firstOffset ? -1 : 1))
@@ -24,7 +28,10 @@ export class OffsetSet {
     return this.#runCount
   }
 
-  /** @param first not below that of the call before */
+  /**
+   * Adds the offsets from `first` to `last`, both included.
+   * @param first must not be below the `first` of the previous call
+   */
   add(first: bigint, last: bigint): void {
     const at = 2 * this.#runCount
     const lastBefore = this.#bounds[at - 1]
@@ -41,22 +48,25 @@ export class OffsetSet {
     this.#runCount++
   }
 
-  /** The first `most` runs. */
+  /** Returns the first `most` runs. */
   ranges(most = Infinity): OffsetRange[] {
     return Array.from({ length: Math.min(most, this.#runCount) }, (_, run) => this.#range(run))
   }
 
-  /** Whether it has any offset from `first` to `last`. */
+  /** Whether the set has any offset from `first` to `last`, both included. */
   reaches(first: bigint, last: bigint): boolean {
     return this.#endOfRunAt(last) >= first
   }
 
-  /** Whether it has all of them. */
+  /** Whether the set has every offset from `first` to `last`, both included. */
   covers(first: bigint, last: bigint): boolean {
     return this.#endOfRunAt(first) >= last
   }
 
-  /** The last offset of the last run that begins at `offset` or below; -1 without one. */
+  /**
+   * Returns the last offset of the last run that begins at or below `offset`, or -1 if there is no
+   * such run.
+   */
   #endOfRunAt(offset: bigint): bigint {
     const begun = countWhile(this.#runCount, (run) => (this.#bounds[2 * run] ?? 0n) <= offset)
     return this.#bounds[2 * begun - 1] ?? -1n

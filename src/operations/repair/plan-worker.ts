@@ -1,4 +1,8 @@
-/** Plans partitions ahead of `recover` or `reindex`. It only reads. */
+/**
+ * The entry of the worker thread that plans partitions ahead for the commands `recover` and
+ * `reindex` (operations/repair/plans-ahead.ts). It tries each repair in memory and returns the
+ * planned changes as plain data. It never writes to the disk.
+ */
 import { parentPort } from 'node:worker_threads'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { serveTasks } from '../../base/platform/work-ahead.ts'
@@ -10,10 +14,13 @@ import { RECOVERY } from './recover.ts'
 import { REINDEXING } from './reindex.ts'
 import { sidePlanner } from './side-plan.ts'
 
-/** The nodes by their log directories; undefined unless they have the metadata that the command has read. */
+/**
+ * Opens the command's paths again, and returns the node of each log directory. Returns undefined if
+ * this worker reads other metadata than the command did, because its plans could then differ.
+ */
 function nodesOf({ paths, metadataRecords }: WorkerJob): Map<string, NodeLayout> | undefined {
   const source = new Source(fs, paths, { takesLost: true })
-  // The clusters read their metadata first, so that the comparison below vouches for that too.
+  // The clusters read their metadata now, so that the comparison below covers that too.
   for (const { layout } of source.clusters) layout.topic('')
   const nodes = new Map<string, NodeLayout>()
   for (const found of source.named) {
@@ -29,7 +36,7 @@ function nodesOf({ paths, metadataRecords }: WorkerJob): Map<string, NodeLayout>
 }
 
 serveTasks(parentPort, (job: WorkerJob) => {
-  // The command makes the plans itself if this worker gives up.
+  // If this worker declines the job, the command makes the plans itself.
   const nodes = bestEffort(() => nodesOf(job))
   if (nodes === undefined) return undefined
   return job.kind === 'recover'

@@ -1,4 +1,9 @@
-/** What the plan of a repair needs consent for. */
+/**
+ * Decides for which losses a repair needs the user's consent (`--accept-loss`). The repair has been
+ * run in a trial, which keeps all changes in memory (storage/opening/trial.ts). Consent is needed
+ * for valid records that recovery would remove, for lost offsets whose evidence the repair would
+ * destroy, and for records that a mirror is meant to keep.
+ */
 import type { Absence } from '../../sources/losses/absence.ts'
 import type { WriterLosses } from '../../sources/losses/writer-losses.ts'
 import { heldBySnapshot } from '../../sources/start-checks/metadata-files.ts'
@@ -11,24 +16,44 @@ import {
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from './result.ts'
 
-/** What some work says of the records that it removes. */
+/** The facts that a repair reports about the records it removes. */
 export interface Removal {
+  /** The log start offset after the repair. */
   readonly logStartOffset: bigint
-  /** Given by work that shortens the log, so that the result says which records go. */
+  /**
+   * The log start offset before the repair. A repair that shortens the log on purpose gives it, so
+   * that the result can say which records are removed.
+   */
   readonly logStartOffsetBefore?: bigint
-  /** What opening the log for writing found; absent if no log may change. */
+  /**
+   * The findings of opening the log for writing. It is absent if the repair may not change any
+   * `.log` file.
+   */
   readonly loaded?: readonly LoadFinding[]
-  /** All that opening the log removes was to go anyway. */
+  /**
+   * Whether the user asked for the removal of everything that recovery removes while it opens the
+   * log.
+   */
   readonly isWanted?: boolean
-  /** Whether the user has named lost offsets for removal. Those that the log start has passed always count. */
+  /**
+   * Whether the user has asked for the removal of this range of lost offsets. A range that the log
+   * start has passed needs no consent in any case.
+   */
   readonly names?: (absence: Absence) => boolean
-  /** See {@link RepairResult.takesKeptRecords}. */
+  /**
+   * Whether the repair removes records that a mirror is meant to keep. See
+   * {@link RepairResult.takesKeptRecords}.
+   */
   readonly takesKept?: boolean
 }
 
+/** The fields of a result that describe losses for which the user has not asked. */
 type Unnamed = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKeptRecords'>
 
-/** What a plan takes from a log beyond what its user has named. */
+/**
+ * Returns what a repair takes from a log beyond what the user has asked for, both as the result of
+ * the trial and as fields for the repair's result.
+ */
 export function judgePlan(
   trial: Trial,
   { dir, shown }: RepairTarget,
@@ -37,7 +62,8 @@ export function judgePlan(
 ): TrialResult & { readonly unnamed: Unnamed } {
   const heldBelow = loaded && heldBySnapshot(trial.fs, dir)
   const isCutWanted = loaded === undefined || isWanted === true
-  // A start that had no intact segment to pass has only reached the loss.
+  // A log start that moves exactly to the end of a loss has passed it only if it also passed intact
+  // offsets on the way.
   const isPassed = ({ from, to }: Absence): boolean =>
     to < logStartOffset || (to === logStartOffset && from > (logStartOffsetBefore ?? to))
   const isAsked = (each: Absence): boolean =>
@@ -63,7 +89,7 @@ export function judgePlan(
   }
 }
 
-/** Throws LossNotAcceptedError unless the options accept all that the plans put at stake. */
+/** Throws LossNotAcceptedError unless the user has accepted all losses of these plans. */
 export function ensureAccepted(
   plans: readonly (Unnamed & Pick<RepairResult, 'partition'>)[],
   consent: Consent,

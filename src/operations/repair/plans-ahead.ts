@@ -1,3 +1,9 @@
+/**
+ * Plans the repairs of many partitions in parallel, for the commands `recover` and `reindex`.
+ * Worker threads (operations/repair/plan-worker.ts) try each repair in memory, and the command then
+ * applies the plans in order. Only a repair that changes nothing but indexes, snapshots and the
+ * recovery point gets such a plan (operations/repair/side-plan.ts).
+ */
 import { dirname, join } from 'node:path'
 import { KafkatsError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
@@ -19,21 +25,30 @@ import {
 import type { RepairOptions } from './run.ts'
 import { type SideJob, type SidePlan, sidePlanner, type SideRepairKind } from './side-plan.ts'
 
-/** Each worker reads the metadata logs itself. With more records than this, it would outgrow its share of the memory. */
+/**
+ * The largest number of metadata records for which workers are used. Each worker reads the metadata
+ * logs itself, and with more records it would exceed its share of the memory.
+ */
 const MAX_METADATA_RECORDS = 200_000
 
-/** A worker loads and compiles the engine anew, which pays for so many partitions or so many bytes of logs. */
+/**
+ * The amount of work that justifies one more worker, in partitions or in bytes of logs. A worker
+ * has to load and compile the engine again.
+ */
 export const WORK_PER_WORKER = { partitions: 200, bytes: 256 * 1024 * 1024 }
 
-/** What a worker needs to plan as the command does. */
+/** The input that a worker needs to plan exactly as the command would. */
 export interface WorkerJob extends SideJob {
   readonly kind: SideRepairKind<RepairOptions>['name']
   readonly paths: readonly string[]
-  /** What {@link metadataRecordsOf} gives in the command, by log directory. */
+  /** The result of {@link metadataRecordsOf} in the command's thread, for each log directory. */
   readonly metadataRecords: ReadonlyMap<string, number | undefined>
 }
 
-/** Plans the partitions of a command in all threads, ahead of their turns. The owner awaits {@link close}. */
+/**
+ * Plans the partitions of a command before their turn comes, in workers and in the calling thread.
+ * The owner must await {@link close}.
+ */
 export class PlansAhead<O extends RepairOptions> extends WorkAhead {
   readonly #planner: Task<SidePlan>
   readonly #tasks: TaskList<SidePlan>
@@ -84,12 +99,16 @@ export class PlansAhead<O extends RepairOptions> extends WorkAhead {
     this.end()
   }
 
-  /** For each partition in turn. Undefined if it needs a whole repair. */
+  /**
+   * Returns the plan of the partition at `index`, or undefined if the command must repair it
+   * without one. Call it for each partition in order.
+   */
   planAt(index: number): Promise<SidePlan | undefined> {
     return this.#tasks.take(index, this.#planner)
   }
 }
 
+/** Returns the number of workers that these partitions justify. */
 function worthWorkers(targets: readonly PartitionPath[]): number {
   let worth = targets.length / WORK_PER_WORKER.partitions
   for (const target of targets) {
@@ -99,21 +118,30 @@ function worthWorkers(targets: readonly PartitionPath[]): number {
   return Math.floor(worth)
 }
 
-/** Shows whether two threads have read the same metadata log, which the command may cut meanwhile. */
+/**
+ * Returns the number of records that a node's metadata was built from. It shows whether two threads
+ * have read the same metadata log, which the command may truncate meanwhile.
+ */
 export function metadataRecordsOf(node: NodeLayout): number | undefined {
   return node.metadata.found?.state.changes
 }
 
-/** Undefined if the log directory itself needs a repair or a refusal, which each of its partitions then sees to. */
+/**
+ * Reads the files of a log directory that the plans depend on. Returns undefined if the directory
+ * itself needs a repair or must be refused. Its partitions then get no plans, and the ordinary
+ * repair of each deals with that.
+ */
 function plannableRoot(
   dir: string,
   node: NodeLayout,
   options: RepairOptions,
 ): RootFiles | undefined {
-  // Workers read the disk itself, where a writer goes on.
+  // Workers read the disk directly, so they would see a running writer's later changes, which the
+  // dry run does not.
   if (node.metadata.error !== undefined || isDryRunBesideWriter(options.fs, dir)) return undefined
   try {
-    // The plans do not see the lock, so it is tried here in memory, as a repair first does.
+    // The plans do not take the lock, so it is tried here in memory, as the first run of a repair
+    // does.
     lockDataRoot(new OverlayFileSystem(options.fs), dir, options).release()
     return readRootFiles(options.fs, dir)
   } catch (error) {
@@ -122,7 +150,10 @@ function plannableRoot(
   }
 }
 
-/** A partition gets no plan if an earlier one has its line in the checkpoints, as when it is named twice. */
+/**
+ * Replaces a partition by undefined, so that it gets no plan, if an earlier one has the same line
+ * in the checkpoints. That happens when it is named twice.
+ */
 function withoutRepeats(targets: readonly PartitionPath[]): (PartitionPath | undefined)[] {
   const seen = new Set<string>()
   return targets.map((target) => {
@@ -133,6 +164,10 @@ function withoutRepeats(targets: readonly PartitionPath[]): (PartitionPath | und
   })
 }
 
+/**
+ * Splits the options into the data that can be sent to a worker, and the names of the callbacks,
+ * which cannot.
+ */
 function plainOptions(options: RepairOptions): Pick<SideJob, 'options' | 'callbacks'> {
   const entries = Object.entries(options).filter(([name]) => name !== 'fs' && name !== 'lockProbe')
   return {

@@ -1,3 +1,8 @@
+/**
+ * The entry of the `recover` command's work, when it is run without `--from`, `--salvage` or
+ * `--only-voter`. It recovers each partition that the user named (operations/repair/recover.ts),
+ * and handles partitions whose whole directory is lost.
+ */
 import { dirname } from 'node:path'
 import { absenceText } from '../../sources/losses/absence.ts'
 import {
@@ -18,7 +23,11 @@ import { changePartition, type RepairOptions } from './run.ts'
 import { ensureAccepted } from './planned-losses.ts'
 import { canRepair, repairTargets } from './target.ts'
 
-/** Recovers each partition of a source, and answers for those whose directory is lost. `source` needs `takesLost`. */
+/**
+ * Recovers each partition of a source. A partition whose directory is lost is given up, with the
+ * user's consent. `source` must have been opened with `takesLost`, so that it accepts the paths of
+ * lost directories.
+ */
 export function recoverEach(
   source: Source,
   options: RecoverOptions,
@@ -42,7 +51,11 @@ export function recoverEach(
   return repairEach(source, options, repair, observers, { targets, kind: RECOVERY })
 }
 
-/** A broker creates the partition again, or fetches it from another replica. */
+/**
+ * Accepts the loss of a whole partition directory, by removing the partition from the checkpoints
+ * of its log directory. A broker then creates the partition again, or fetches it from another
+ * replica.
+ */
 function giveUpDirectory({ path, absence }: LostLog, options: RepairOptions): RepairResult {
   const { fs, dryRun } = options
   const { dir, shown: partition } = path

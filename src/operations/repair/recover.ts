@@ -1,3 +1,8 @@
+/**
+ * Recovers one partition for the `recover` command, as a broker does when it starts after a crash.
+ * The work runs first in memory and then on the disk (operations/repair/run.ts). The result also
+ * reports the losses and the damage that a recovery does not repair.
+ */
 import { join } from 'node:path'
 import {
   type Deferral,
@@ -32,11 +37,17 @@ import { withWriter } from './writer-pass.ts'
 import { refuseUnusableSnapshot } from './metadata-snapshots.ts'
 
 export interface RecoverOptions extends RepairOptions {
-  /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
+  /**
+   * The offset from which batches are checked. The segments below it are trusted. The default is
+   * the recovery point in the log directory's checkpoint, or 0 if there is none.
+   */
   readonly recoveryPoint?: bigint | undefined
 }
 
-/** `recover` of one partition among many. */
+/**
+ * The recovery of a partition in the form that can be planned ahead, when a command recovers many
+ * (operations/repair/side-plan.ts).
+ */
 export const RECOVERY: SideRepairKind<RecoverOptions> = {
   name: 'recover',
   repair: recoverPartition,
@@ -47,14 +58,15 @@ export const RECOVERY: SideRepairKind<RecoverOptions> = {
 }
 
 /**
- * Does to a partition what a broker does when it starts after a crash, and closes it.
+ * Does to a partition what a broker does when it starts after a crash, and then closes the log.
  *
- * Throws, with nothing changed, RepairRefusedError if a broker could not load the directory, LossNotAcceptedError if valid records
- * or the proof of a loss would go.
+ * Throws RepairRefusedError if a broker could not load the directory, and LossNotAcceptedError if
+ * valid records or the evidence of a loss would be removed. Nothing is changed in either case.
  */
 export function recoverPartition(target: RepairTarget, options: RecoverOptions): RepairResult {
   const recoveryPoint = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, target.dir)
-  // The plan learns which checksums are right; a file that has changed since is checked again.
+  // The run in memory records in `verifiedLogs` which checksums are right, so that the run on disk
+  // need not compute them again. A file that has changed in between is checked again.
   const threads = RepairThreads.start(target.dir, {
     fs: options.fs,
     threads: options.threads,
@@ -83,7 +95,8 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
     let kept: Finding | undefined
     const plan: RepairWork['plan'] = (trial) => {
       const outcome = work.plan(trial)
-      // The log is checked in memory, so that a dry run tells the same.
+      // Recovery has kept a doubtful batch, so the recovered log is verified. That is done in
+      // memory, so that a dry run reports the same.
       if (verifiedLogs.hasDoubtfulBatch) kept = firstError(target, { ...options, fs: trial.fs })
       return outcome
     }
@@ -101,7 +114,10 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
   }
 }
 
-/** Recovery trusts the segments below the recovery point, but their ends show without a checksum that one was cut short. */
+/**
+ * Returns a finding for each unchecked segment that ends early. Recovery trusts the segments below
+ * the recovery point, but their batch headers show without any checksum that one was cut short.
+ */
 function trustedDamage(
   log: RepairTarget & { readonly fs: FileSystem },
   missing: MissingOffsets | undefined,
@@ -121,7 +137,10 @@ function trustedDamage(
   })
 }
 
-/** Recovery would end the log before such a segment, and may create an empty one in its place. */
+/**
+ * Throws RepairRefusedError if the last segment of the log has been gzipped in place. Recovery
+ * would end the log before that segment, and may create an empty one in its place.
+ */
 function refuseGzippedEnd(
   log: Parameters<typeof lossError>[0],
   missing: MissingOffsets | undefined,
@@ -135,7 +154,10 @@ function refuseGzippedEnd(
   throw new RepairRefusedError('nothing was changed', lossError(log, absence), hint)
 }
 
-/** Committed offsets beyond the log end count too, although they prove no loss. */
+/**
+ * Whether missing offsets are reported as lost. Offsets between the log end and the high watermark
+ * count too, although they prove no loss.
+ */
 function isLost({ fate, evidence }: Absence): boolean {
   return fate === 'lost' || evidence === 'high-watermark'
 }
@@ -144,7 +166,9 @@ function hasAborts(fs: FileSystem, dir: string): boolean {
   return fs.list(dir).some((name) => name.endsWith(TXN_INDEX_SUFFIX))
 }
 
-/** Opens the log as after a crash, and closes it. */
+/**
+ * Returns the work of a recovery for `runRepair`: it opens the log as after a crash, and closes it.
+ */
 export function recoveryWork(
   target: RepairTarget,
   options: RecoverOptions,
@@ -188,8 +212,9 @@ export function recoveryWork(
 }
 
 /**
- * Syncs may wait if a power loss would be followed by the same recovery. That is not so after a
- * clean marker, or for an index below the recovery point, which a broker trusts once it exists.
+ * Returns what a recovery may defer to the end of a command on many partitions. Its syncs may wait
+ * if a power loss would be followed by the same recovery. That is not so after a clean shutdown
+ * marker, or for an index below the recovery point, which a broker trusts once it exists.
  */
 function deferralOfRecovery(
   { dir }: RepairTarget,
@@ -197,14 +222,14 @@ function deferralOfRecovery(
   loaded: readonly LoadFinding[],
 ): Deferral {
   const { recoveryPoint: noted = 0n, cleanShutdown } = readRootState(options.fs, dir) ?? {}
-  // Recovery from an earlier offset first lowers the recovery point.
+  // A recovery from an earlier offset first lowers the recovery point, which cannot be deferred.
   if ((options.recoveryPoint ?? noted) < noted) return 'nothing'
   return cleanShutdown === true || loaded.length > 0 ? 'recovery-point' : 'syncs'
 }
 
 /**
- * Where the segment with the recovery point begins, from which on recovery checks batches; undefined if that is the first
- * segment, so that nothing is left out.
+ * Returns the base offset of the segment that contains the recovery point, from which on recovery
+ * checks batches. Returns undefined if that is the first segment, so that no batch goes unchecked.
  */
 function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigint | undefined {
   const bases = segmentBases(fs, dir)
@@ -212,7 +237,10 @@ function firstChecked(fs: FileSystem, dir: string, recoveryPoint: bigint): bigin
   return first > 0 ? bases[first] : undefined
 }
 
-/** 0 if it is not known: damage of the root is reported when the partition is opened. */
+/**
+ * Returns the partition's recovery point from the checkpoint of its log directory, or 0 if it is
+ * unknown. A damaged checkpoint is reported later, when the partition is opened.
+ */
 export function rootsRecoveryPoint(fs: FileSystem, dir: string): bigint {
   try {
     return readRootState(fs, dir)?.recoveryPoint ?? 0n

@@ -1,3 +1,9 @@
+/**
+ * The work of the `reindex` command, which rebuilds the side files of a partition (its indexes,
+ * snapshots and checkpoints) and never changes a `.log` file. It removes the derived files, that is
+ * the indexes and producer snapshots, in an in-memory overlay of the disk, and lets recovery build
+ * them there. The files that differ are then written to the disk.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { remedyFor, directRemedyFor, salvageHint } from '../../sources/start-checks/remedy.ts'
 import { WriterLosses } from '../../sources/losses/writer-losses.ts'
@@ -68,38 +74,50 @@ import { ValidFiles } from './valid-files.ts'
 import { withLocks } from './locks.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
-/** Options of {@link reindexPartition}. */
+/** The options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
-  /** The log directory was named, and not only the partition: its files are rebuilt even if the partition is refused. */
+  /**
+   * Whether the user named the log directory, and not only the partition. The files of the log
+   * directory are then rebuilt even if the partition is refused.
+   */
   readonly isRootNamed?: boolean | undefined
 }
 
 type IsValid = NonNullable<RepairWork['isRoutine']>
 
+/** The kinds of file that can be derived from the batches alone. */
 const DERIVED = ['offset-index', 'time-index', 'txn-index', 'snapshot']
 const NEVER = 2n ** 62n
 const PRODUCER_EXPIRATION_MS = 86_400_000n
 const MAX_DERIVED_BYTES = 0x7fff_ffff
 
-/** `reindex` of one partition among many. */
+/**
+ * The reindexing of a partition in the form that can be planned ahead, when a command reindexes
+ * many (operations/repair/side-plan.ts).
+ */
 export const REINDEXING: SideRepairKind<ReindexOptions> = {
   name: 'reindex',
-  // After a refusal, the files of a log directory that was named are changed at once.
+  // A plan must not write, but with `isLogDirNamed` a refusal changes the files of the log
+  // directory at once.
   repair: (target, options) => reindexPartition(target, { ...options, isRootNamed: false }),
   needsWholeRepair: ({ dir }, { fs }) =>
     needsThreads(dir, { fs, recoveryPoint: 0n, withoutIndexes: true }),
 }
 
 /**
- * Rebuilds indexes and producer snapshots from the logs, as recovery would if there were none, and replaces those
- * that differ, each as a whole. The change of a valid file is marked as routine. Of the other files, those that cannot be read are rebuilt too: leader epochs, the topic id,
- * the checkpoints of the log directory. No other file is touched.
+ * Rebuilds the indexes and producer snapshots from the segments, as recovery would if there were
+ * none, and replaces each file that differs as a whole. The change of a valid file is marked as
+ * routine, which means that it is no sign of damage. The leader epochs, the topic id,
+ * `meta.properties` and the checkpoints of the log directory are rebuilt only if they cannot be
+ * read. No other file is touched.
  *
- * A snapshot that does not contradict the log stays: it may have forgotten producers that have expired, and know of
- * batches that compaction or retention has removed since.
+ * A snapshot that does not contradict the log stays. It may have forgotten producers that have
+ * expired, and may know of batches that compaction or retention has removed since.
  *
- * If recovery would have to cut or change a log, or it has lost offsets, only those other files are rebuilt, because recovery cannot begin without
- * them; if they are all intact, it throws RepairRefusedError, with nothing changed but the files of a log directory that was named.
+ * If recovery would have to truncate or change a segment, or the log has lost offsets, only the
+ * unreadable files are rebuilt, because recovery cannot begin without them. If there are none, it
+ * throws RepairRefusedError. Nothing is changed then, except for the files of a log directory that
+ * the user named.
  */
 export function reindexPartition(target: RepairTarget, options: ReindexOptions): RepairResult {
   let rebuilt: OverlayFileSystem | undefined
@@ -134,7 +152,8 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       act: ({ fs }, changes) => {
         if (rebuilt !== undefined) replaceDerived(target, fs, changes, rebuilt, options)
       },
-      // After a power loss each file is the old one or the new one.
+      // The syncs may be deferred, because after a power loss each file is either the old one or
+      // the new one.
       defers: () => 'syncs',
       isRoutine: isValid,
       verifiedLogs,
@@ -147,7 +166,10 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   }
 }
 
-/** Rebuilds the files of the log directory for a partition that was refused. @returns the refusal, which names them */
+/**
+ * Rebuilds the files of the log directory for a partition that was refused.
+ * @returns the refusal, reworded to name the files that were rebuilt
+ */
 function afterRootFiles(
   target: RepairTarget,
   options: ReindexOptions,
@@ -183,6 +205,10 @@ function isDerived(name: string): boolean {
   return parsed !== undefined && parsed.suffix === '' && DERIVED.includes(parsed.kind)
 }
 
+/**
+ * Rebuilds the side files in the overlay, and returns the findings. `isLogWhole` is false if the
+ * log is damaged, in which case only the files in `sideFiles` may be written to the disk.
+ */
 function rebuild(
   target: RepairTarget,
   { fs: overlay, permit }: Permitted<OverlayFileSystem>,
@@ -205,11 +231,13 @@ function rebuild(
   const losses = new WriterLosses({ ...target, fs: overlay }, options.config)
   const storedStart = readStoredStart(overlay, dir)
   const isTiered = opensAsTiered(target, options)
-  // Only this snapshot knows the producers and the open transactions of the remote segments.
+  // The snapshot at the first local segment of a tiered log must stay, because only it has the
+  // producers and the open transactions of the remote segments.
   const seed = isTiered ? snapshotFileName(segmentBases(overlay, dir)[0] ?? 0n) : undefined
   for (const name of overlay.list(dir)) {
     if (name === seed) continue
-    // Recovery makes the epochs from the batches; which ones stay is decided afterwards.
+    // Recovery builds the leader epochs from the batches. `rebuildEpochs` decides afterwards
+    // whether they replace the file on disk.
     if (isDerived(name) || name === LEADER_EPOCH_CHECKPOINT_NAME) overlay.remove(join(dir, name))
   }
   const log = Log.load(dir, {
@@ -278,7 +306,7 @@ function rebuild(
   }
 }
 
-/** The partition as it will be when only the side files are rebuilt. */
+/** Returns a view of the partition as it will be if only the files in `sideFiles` are rebuilt. */
 function withSideFiles(
   fs: FileSystem,
   overlay: OverlayFileSystem,
@@ -291,14 +319,18 @@ function withSideFiles(
   return next
 }
 
-/** What to do about a damaged log. Recovery is tried in memory: with its indexes it may remove what it leaves without them. */
+/**
+ * Returns the advice for a damaged log. Recovery is tried in memory for that, because with the
+ * log's own indexes it may remove records that it keeps without them.
+ */
 function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterLosses): Advice {
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
   if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
   if (trial?.lost.records === 0 && losses.needingConsent(trial.lost).length > 0)
     return consentHintOfRecover({ dir: shown, records: 0 })
-  // Recovery does not see damage below the recovery point.
+  // If recovery would change nothing, the damage is below the recovery point, where it does not
+  // look.
   if (trial?.changesLogs !== true) return salvageHint(shown)
   const { records, startBeyondEnd } = trial.lost
   if (startBeyondEnd !== undefined) return { hint: WITHOUT_LOG_START }
@@ -307,14 +339,21 @@ function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem, losses: WriterL
     : advice`${salvageHint(shown)}; --accept-loss in place of --salvage truncates the log at the damage`
 }
 
+/** The facts about a log against which its old producer snapshots are judged. */
 interface Bounds {
   readonly logEndOffset: bigint
-  /** Every record below it that ever was is still in the log. Finding it reads the log. */
+  /**
+   * Returns the offset below which the log still has every record that was ever written. The first
+   * call reads the log.
+   */
   readonly completeBelow: () => bigint
   readonly now: bigint
 }
 
-/** Whether a file of the directory may stay although the overlay has another one, or none. */
+/**
+ * Whether a file on the disk may stay, although the rebuild in the overlay has produced a different
+ * one or none.
+ */
 function staysAsItIs(
   path: string,
   fs: FileSystem,
@@ -322,14 +361,18 @@ function staysAsItIs(
   bounds: Bounds,
 ): boolean {
   if (path.endsWith(TXN_INDEX_SUFFIX)) {
-    // Created empty on first use; it means the same as a missing one.
+    // A transaction index is created empty on first use, and an empty one means the same as a
+    // missing one.
     const log = `${path.slice(0, -TXN_INDEX_SUFFIX.length)}${LOG_SUFFIX}`
     return fs.stat(path)?.size === 0 && !overlay.exists(path) && overlay.exists(log)
   }
   return path.endsWith(SNAPSHOT_SUFFIX) && isSnapshotRight(path, fs, overlay, bounds)
 }
 
-/** The first offset that compaction or retention has removed; what is below has all its records. */
+/**
+ * Returns the first offset that compaction or retention has removed, or the log end if there is
+ * none. The log has all records below it.
+ */
 function completeBelow(dir: string, fs: FileSystem): bigint {
   return closeAfter(Log.load(dir, { fs, readOnly: true }), (log) => {
     let next = 0n
@@ -344,6 +387,11 @@ function completeBelow(dir: string, fs: FileSystem): bigint {
   })
 }
 
+/**
+ * Whether the producer snapshot on the disk is consistent with the log. It must equal the rebuilt
+ * one if no record below it was removed, apart from expired producers. Otherwise it only must not
+ * contradict the remaining batches.
+ */
 function isSnapshotRight(
   path: string,
   fs: FileSystem,
@@ -353,7 +401,8 @@ function isSnapshotRight(
   const offset = offsetOfFileName(basename(path)) ?? -1n
   const found = readEntries(fs, path)
   if (found === undefined || offset > logEndOffset) return false
-  // One without a segment is not rebuilt; a broker handles it when it loads the directory.
+  // A snapshot without a segment at its offset is not rebuilt. A broker handles it when it loads
+  // the directory.
   if (!overlay.exists(path)) return true
   const expected = readEntries(overlay, path)
   if (expected === undefined) return false
@@ -372,7 +421,10 @@ function isSnapshotRight(
       (expected.get(entry.producerId) ?? entry).currentTxnFirstOffset,
   )
   if (differing.some(({ currentTxnFirstOffset }) => currentTxnFirstOffset < 0n)) return false
-  // A transaction also seems to begin later if its first batches are gone. Only a marker gives a coordinator epoch.
+  // The snapshots disagree on where a transaction begins. The old one may be right, because a
+  // transaction seems to begin later once its first batches are gone. It is wrong if that
+  // transaction had ended, which is possible only if the producer has a coordinator epoch, since
+  // only a marker gives it one.
   const doubtful = differing.filter(
     ({ producerId }) => expected.get(producerId)?.coordinatorEpoch !== -1,
   )
@@ -429,7 +481,10 @@ function isSameBatch(a: ProducerSnapshotEntry, b: ProducerSnapshotEntry): boolea
   )
 }
 
-/** Whether an entry cannot have been right, although the log may have lost the batches after it. */
+/**
+ * Whether a snapshot entry cannot have been right, even if the log has since lost some of the
+ * producer's batches. `inLog` is the entry that was rebuilt from the log.
+ */
 function contradicts(
   entry: ProducerSnapshotEntry,
   inLog: ProducerSnapshotEntry | undefined,
@@ -483,7 +538,10 @@ function replaceDerived(
   })
 }
 
-/** Keeps a file of the log directory beside it, or in the directory for backups; brokers ignore files that they do not know. */
+/**
+ * Saves a copy of a log directory's file before it is replaced, beside it or in `--backup-dir`.
+ * Brokers ignore files that they do not know.
+ */
 function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): void {
   const { backupDir, now } = options
   const folder = backupDir ?? dirname(path)
@@ -494,7 +552,10 @@ function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): voi
   limitPermissions(kept, { original: path })
 }
 
-/** A partition without its topic id is no longer its topic's: a broker sets the directory aside. */
+/**
+ * Returns the error for a partition whose topic id cannot be rebuilt. A broker would not count it
+ * as part of its topic, and would rename the directory as a stray.
+ */
 function withoutTopicId(
   { shown }: RepairTarget,
   damage: CorruptCheckpointError,

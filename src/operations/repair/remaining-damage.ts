@@ -1,3 +1,7 @@
+/**
+ * Finds the damage that is left after the `recover` command has repaired a partition, so that its
+ * result does not claim a healthy log. It uses the checks of `verify`.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -18,13 +22,16 @@ import type { RepairOptions } from './run.ts'
 import { lostLogStart, missingTopicId } from './side-files.ts'
 import { opensAsTiered } from './tiered.ts'
 
-/** Adds the first error that `verify` finds after a repair. Batches of other logs do not mend the files beside an intact segment. */
+/**
+ * Verifies a repaired partition, and adds the first error to the result. `recover --from` needs
+ * this, because batches from other logs do not repair the side files of an intact segment.
+ */
 export function withRemainingDamage(
   result: RepairResult,
   target: RepairTarget,
   options: RepairOptions,
 ): RepairResult {
-  // A dry run has left the damage on the disk, and a loss is already named.
+  // After a dry run the damage is still on the disk, and a loss is already reported in `lacking`.
   if ((options.dryRun && hasWork(result)) || (result.lacking ?? []).length > 0) return result
   const error = firstError(target, options)
   if (error === undefined) return result
@@ -38,8 +45,10 @@ export function remainingDamage(dir: string, { file, message }: RepairFinding): 
 }
 
 /**
- * Adds what makes a broker hide or wrongly serve records although it has recovered their log: a lost
- * topic id or log start, and a wrong transaction index below the recovery point. Only the batches show the last.
+ * Adds to the result the damage that makes a broker hide records or serve wrong ones, even after it
+ * has recovered the log: a lost topic id, a lost log start offset, or a wrong transaction index
+ * below the recovery point. The last shows only in the batches, so a log with transactions and
+ * unchecked segments is verified.
  */
 export function withUnmendedDamage(
   result: RepairResult,
@@ -61,7 +70,10 @@ export function withUnmendedDamage(
   return isTrusted ? withRemainingDamage(result, target, options) : result
 }
 
-/** Only a marker gives a producer a coordinator epoch. */
+/**
+ * Whether the side files show that the log has had transactions. A producer has a coordinator epoch
+ * only after a transaction marker.
+ */
 function hasTransactions(fs: FileSystem, dir: string): boolean {
   const names = fs.list(dir)
   const hasMarker = (name: string): boolean =>
@@ -74,7 +86,7 @@ function hasTransactions(fs: FileSystem, dir: string): boolean {
   )
 }
 
-/** The first error that `verify` finds in a partition. */
+/** Returns the first error that `verify` finds in a partition, or undefined if there is none. */
 export function firstError(target: RepairTarget, options: RepairOptions): Finding | undefined {
   const { fs } = options
   const { shown: dir, node } = target

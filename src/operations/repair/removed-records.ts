@@ -1,3 +1,7 @@
+/**
+ * Works out which offsets `truncate` or `retain` removes from a log, and how many records they
+ * hold, for the result of the repair.
+ */
 import { join } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
@@ -5,7 +9,10 @@ import { RecordReader } from '../../sources/read/record-reader.ts'
 import type { RemovedRecords, RepairResult } from './result.ts'
 import { logPlace } from '../../sources/locate/log-place.ts'
 
-/** Removing segments takes no time, and an operator whose disk is full should not wait until they have been read. */
+/**
+ * The largest total size of segments whose records are counted. Removing segments takes no time,
+ * and an operator whose disk is full should not have to wait until they have been read.
+ */
 const MAX_COUNTED_BYTES = 1024 ** 3
 
 export interface LogRange {
@@ -13,7 +20,10 @@ export interface LogRange {
   readonly logEndOffset: bigint
 }
 
-/** The offsets that a log loses at its start, or else at its end. Undefined if none. */
+/**
+ * Returns the offsets that a log loses at its start, or otherwise at its end, without a record
+ * count. Returns undefined if it loses none.
+ */
 export function removedOffsets(before: LogRange, after: LogRange): RemovedRecords | undefined {
   const losesEnd = after.logStartOffset <= before.logStartOffset
   const start =
@@ -25,7 +35,10 @@ export function removedOffsets(before: LogRange, after: LogRange): RemovedRecord
   return { firstOffset: start, lastOffset: end - 1n, records: null }
 }
 
-/** A plan with the number of records that it removes. They must still be on the disk. */
+/**
+ * Returns the planned result with the number of records that it removes. Call it before the repair,
+ * while the records are still on the disk.
+ */
 export function withRecordCount(fs: FileSystem, dir: string, plan: RepairResult): RepairResult {
   const { removed } = plan
   if (removed === undefined) return plan
@@ -33,6 +46,10 @@ export function withRecordCount(fs: FileSystem, dir: string, plan: RepairResult)
   return { ...plan, removed: { ...removed, records } }
 }
 
+/**
+ * Counts the records from `startOffset` up to `endOffset`, which is excluded. Returns null if they
+ * are damaged or too large to read.
+ */
 function countRecords(
   fs: FileSystem,
   dir: string,

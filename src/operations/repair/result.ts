@@ -1,3 +1,8 @@
+/**
+ * The target and the result of a repair, shared by all commands that change a partition: `recover`,
+ * `reindex`, `truncate`, `retain`, `compact`, `erase` and `restore`. A `RepairResult` is also what
+ * these commands print with `--json`, so its field names are public.
+ */
 import { basename, dirname, join, relative } from 'node:path'
 import {
   type FileChange,
@@ -12,42 +17,48 @@ import type { OffsetRange } from './offset-set.ts'
 
 /** A file that a command changed, or would change. */
 export interface ChangedFile {
-  /** As it was reached from the path given. */
+  /** The path of the file, built from the path that the user gave. */
   readonly file: string
   readonly change: 'created' | 'removed' | 'cut' | 'grown' | 'rewritten'
-  /** Null for a new file. */
+  /** The size in bytes before the change, or null for a new file. */
   readonly sizeBefore: number | null
-  /** Null for one that is gone. */
+  /** The size in bytes after the change, or null for a removed file. */
   readonly sizeAfter: number | null
-  /** It is no sign of damage: a broker does it at every start or after any crash, or a valid file is rebuilt. Only `recover` and `reindex` report it. */
+  /**
+   * Present if the change is no sign of damage: a broker makes it at every start or after any
+   * crash, or a valid file is rebuilt. Only `recover` and `reindex` report this.
+   */
   readonly isRoutine?: true
 }
 
-/** Something that was found and repaired, or that is worth knowing. */
+/** A problem that a repair found and fixed, or a fact that the user should know. */
 export interface RepairFinding {
   readonly file: string
   readonly position?: number
-  /** How many bytes were cut or removed. */
+  /** The number of bytes that were truncated or removed. */
   readonly bytes?: number
   readonly message: string
 }
 
-/** The offsets that a log loses at its start or at its end. Both are included. */
+/** The offsets that a log loses at its start or at its end. Both ends are included. */
 export interface RemovedRecords {
   readonly firstOffset: bigint
   readonly lastOffset: bigint
-  /** Without transaction markers. Null if they were not counted, because they are damaged or fill more than a gibibyte. */
+  /**
+   * The number of records, without transaction markers. It is null if they were not counted,
+   * because they are damaged or take more than a gibibyte.
+   */
   readonly records: number | null
 }
 
-/** Batches that were copied from another log. Both offsets are included. */
+/** A range of batches that `recover --from` copied from another log. Both ends are included. */
 export interface RefilledRange {
-  /** The segment that has them now. */
+  /** The segment into which the batches were copied. */
   readonly file: string
   readonly firstOffset: bigint
   readonly lastOffset: bigint
   readonly bytes: number
-  /** The partition directory that they came from. */
+  /** The partition directory from which the batches came. */
   readonly source: string
 }
 
@@ -56,54 +67,78 @@ export interface TransactionLeftOpen {
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly firstOffset: bigint
-  /** How it had ended; null if the files of the partition do not tell. */
+  /** How the transaction had ended, or null if the files of the partition do not show that. */
   readonly outcome: 'commit' | 'abort' | null
-  /** Intact records of it are removed too. */
+  /** Whether the repair also removes intact records of the transaction. */
   readonly losesRecords: boolean
 }
 
-/** The result of `recover`, `reindex` and `truncate` for one partition. */
+/** The result of a repair of one partition, such as `recover`, `reindex` or `truncate`. */
 export interface RepairResult {
-  /** The directory, as it was given. */
+  /** The partition directory, as the user gave it. */
   readonly partition: string
   readonly logStartOffset: bigint
-  /** The log end before: that of the last batch in the last segment whose header can be read. */
+  /**
+   * The log end offset before the repair: the end of the last batch with a readable header in the
+   * last segment.
+   */
   readonly logEndOffsetBefore: bigint
   readonly logEndOffset: bigint
-  /** How many there are now. */
+  /** The number of segments after the repair. */
   readonly segments: number
-  /** Bytes cut off or removed with `.log` files. */
+  /** The number of bytes that were removed by truncating or deleting `.log` files. */
   readonly bytesRemoved: number
-  /** Valid records among them, which followed damage. */
+  /**
+   * The number of valid records in the removed bytes that were removed only because they followed
+   * damage.
+   */
   readonly recordsRemoved?: number
-  /** The offsets that were lost before, and that the repair gives up; absent if there are none. */
+  /**
+   * The offsets that were already lost, and whose loss the repair accepts. It is absent if there
+   * are none.
+   */
   readonly lost?: readonly LostOffsets[]
-  /** The configs of a mirror's cluster remove records that the mirror keeps; absent otherwise. */
+  /**
+   * Present if the partition is in a mirror, and the configs of the mirrored cluster remove records
+   * that the mirror is meant to keep.
+   */
   readonly takesKeptRecords?: true
   /**
-   * Batches below it were not checked, because they are in segments below the recovery point. Absent if all were, and for
-   * other commands than `recover`.
+   * The offset below which batches were not checked, because their segments lie below the recovery
+   * point. It is absent if all were checked, and for commands other than `recover`.
    */
   readonly uncheckedBelow?: bigint
-  /** What `truncate` or `retain` took from consumers; absent if nothing. */
+  /**
+   * The records that `truncate` or `retain` removed, so that consumers cannot read them. It is
+   * absent if there are none.
+   */
   readonly removed?: RemovedRecords
-  /** What `recover --from` copied; absent for other repairs. */
+  /** The batches that `recover --from` copied. It is absent for other repairs. */
   readonly refilled?: readonly RefilledRange[]
-  /** The lost offsets that no source of `recover --from` could supply; absent for other repairs. */
+  /**
+   * The lost offsets that no source of `recover --from` could supply. It is absent for other
+   * repairs.
+   */
   readonly lacking?: readonly OffsetRange[]
-  /** Present if the log may end earlier than its clients think: it was truncated, or recovered. Absent after `--to-match`. */
+  /**
+   * The transactions that have no marker after the repair. It is present if the log may end earlier
+   * than its clients think, because it was truncated or recovered, but absent after `--to-match`.
+   */
   readonly transactionsLeftOpen?: readonly TransactionLeftOpen[]
   readonly filesChanged: readonly ChangedFile[]
-  /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
+  /** The backup directory that holds what was removed, or null if no backup was made. */
   readonly backup: string | null
   readonly findings: readonly RepairFinding[]
-  /** The log is damaged afterwards; a finding says what repairs it. */
+  /** Present if the log is still damaged after the repair. A finding says how to repair it. */
   readonly isStillDamaged?: true
-  /** Nothing was touched: this is what would be. */
+  /** Present if nothing was changed, and the result shows what the repair would do. */
   readonly dryRun?: true
 }
 
-/** Whether something was cut, removed, rebuilt or given up, beyond what a broker does at every start. */
+/**
+ * Whether a repair truncates, removes or rebuilds anything or accepts a loss, beyond the routine
+ * changes that a broker makes at every start.
+ */
 export function hasWork({
   filesChanged,
   lost,
@@ -111,7 +146,10 @@ export function hasWork({
   return lost !== undefined || filesChanged.some(({ isRoutine }) => isRoutine !== true)
 }
 
-/** Whether records are gone afterwards: their bytes, or all below a new log start. */
+/**
+ * Whether a repair makes records unreadable, by removing their bytes or by moving the log start
+ * offset.
+ */
 export function takesRecords({
   bytesRemoved,
   filesChanged,
@@ -124,20 +162,32 @@ export function takesRecords({
 
 /** A partition directory that a command works on. */
 export interface RepairTarget {
-  /** Absolute. */
+  /** The absolute path of the directory. */
   readonly dir: string
-  /** As it was given, or reached from what was given. */
+  /**
+   * The path of the directory as the user gave it, or built from the path that the user gave, for
+   * messages and results.
+   */
   readonly shown: string
-  /** What the metadata log says of its log directory, if that is at hand. */
+  /**
+   * The layout of the node that has the partition, with its log directories and metadata. It is
+   * undefined if that is not known.
+   */
   readonly node?: NodeLayout | undefined
 }
 
-/** The human-readable path of a file in or beside the partition directory. */
+/**
+ * Returns the display path of a file in or beside the partition directory, for messages and
+ * results.
+ */
 export function shownPath(target: RepairTarget, path: string): string {
   return join(target.shown, relative(target.dir, path))
 }
 
-/** Whether a change is one of the partition or its log directory, and not only of a writer's lock. */
+/**
+ * Whether a change belongs in the result: it concerns a file of the partition or of its log
+ * directory, and not a writer's lock file.
+ */
 export function isReported(target: RepairTarget, { path }: FileChange): boolean {
   const folder = dirname(path)
   if (folder !== target.dir && folder !== dirname(target.dir)) return false
@@ -161,7 +211,10 @@ function kindOf({ sizeBefore, sizeAfter, keptBytes }: FileChange): ChangedFile['
   return keptBytes === sizeBefore ? 'grown' : 'rewritten'
 }
 
-/** Bytes that `.log` files lose, without those that a split moves to new ones. */
+/**
+ * Returns the number of bytes that the `.log` files lose. Bytes that the split of a segment moves
+ * to new files do not count.
+ */
 export function logBytesRemoved(changes: readonly FileChange[]): number {
   let bytes = 0
   for (const { path, sizeBefore, sizeAfter = 0 } of changes) {

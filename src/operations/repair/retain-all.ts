@@ -1,4 +1,9 @@
-/** Retention over many partitions: all are planned before one is changed. */
+/**
+ * The entry of the `retain` command's work on many partitions. `retentionTargets` decides which
+ * settings and protections apply to each partition, and `planRetention` tries its pass in memory.
+ * All partitions are planned before `retainTarget` changes the first. A partition that retention
+ * leaves untouched is called spared.
+ */
 import { dirname } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -36,8 +41,8 @@ import { survey } from '../../sources/locate/survey.ts'
 export interface SparedPartition {
   readonly partition: string
   /**
-   * `set-aside` is a stray partition, or one that moves between disks. `empty-policy` has an empty
-   * `cleanup.policy`, which removes nothing.
+   * The reason why the partition is spared. `set-aside` is a stray partition, or one that is moving
+   * between disks. `empty-policy` has an empty `cleanup.policy`, which removes nothing.
    */
   readonly spared:
     | 'within-limits'
@@ -49,9 +54,15 @@ export interface SparedPartition {
     | 'empty-policy'
   readonly segmentsRemoved: 0
   readonly bytesRemoved: 0
-  /** By how much the log exceeds `retention.bytes`, although no whole segment may be removed. */
+  /**
+   * The number of bytes by which the log exceeds `retention.bytes`, although no whole segment may
+   * be removed.
+   */
   readonly excessBytes?: number
-  /** The time index of the oldest segment contradicts its records. A broker would go by that index. */
+  /**
+   * Present if the time index of the oldest segment contradicts its records. A broker would go by
+   * that index.
+   */
   readonly hasWrongTimeIndex?: true
 }
 
@@ -60,16 +71,19 @@ export type RetentionOutcome = RetentionPass | SparedPartition
 export interface RetentionTarget extends PartitionPath {
   readonly settings: TopicSettings
   readonly rule: RetentionRule
-  /** The user has not chosen its topic, but only its whole log directory. */
+  /** Whether the user chose only the whole log directory, and not this partition's topic. */
   readonly isUnchosen: boolean
-  /** Set if the log is not even opened. */
+  /** The reason why the log is not even opened, or undefined if it is. */
   readonly spared: SparedPartition['spared'] | undefined
 }
 
 /**
- * The partitions of a source with their settings, by all named log directories of their node.
- * Throws PartitionLockedError if a broker runs, and InvalidArgumentError if no topic has a known retention. A dry run lists
- * those topics instead, because it is the first look at a full disk.
+ * Returns the partitions of a source with their settings, which are read from all log directories
+ * of their node that the user named.
+ *
+ * Throws PartitionLockedError if a broker is running, and InvalidArgumentError if no topic has a
+ * known retention. A dry run lists those topics instead, because it is often the first look at a
+ * full disk.
  */
 export function retentionTargets(
   source: Source,
@@ -78,7 +92,8 @@ export function retentionTargets(
   const { fs, config: given } = options
   parseLogConfig(given)
   const partitions = [...new Map(repairTargets(source).map((each) => [each.dir, each])).values()]
-  // Plans are made in memory, where the lock that a crashed broker has left cannot be tried.
+  // The check is made here because the plans are made in memory, where the lock that a crashed
+  // broker has left cannot be tested.
   refuseRunningBrokers(partitions, { ...options, fs: new OverlayFileSystem(fs) })
   survey(source, 'partitions')
   const roots = source.named.filter((found) => found.kind === 'data-root')
@@ -127,7 +142,10 @@ export function retentionTargets(
   return targets
 }
 
-/** The log directories of which these partitions have every topic, as a shell's pattern names them. */
+/**
+ * Returns the log directories of which these partitions cover every topic, as they do when a shell
+ * pattern such as `data/*` names them.
+ */
 function rootsNamedInParts(named: readonly PartitionPath[]): ReadonlySet<string | undefined> {
   const whole = [...Map.groupBy(named, ({ root }) => root)].filter(([root, own]) => {
     const topics = new Set(own.map(({ topic }) => topic))
@@ -140,7 +158,7 @@ function rootsNamedInParts(named: readonly PartitionPath[]): ReadonlySet<string 
   return new Set(whole.map(([root]) => root))
 }
 
-/** The defaults of the broker or the cluster that are not applied, each once. */
+/** Returns one note for each retention default of the broker or the cluster that is not applied. */
 function withheldNotes(targets: readonly RetentionTarget[]): ReadonlySet<string> {
   return new Set(
     targets
@@ -152,8 +170,9 @@ function withheldNotes(targets: readonly RetentionTarget[]): ReadonlySet<string>
 }
 
 /**
- * Plans the pass of a partition. One that loses no segment is spared, so that its log is not even
- * recovered. It counts as protected only if the given configs would have removed a segment.
+ * Plans the retention pass of a partition, in memory. A partition that loses no segment is spared,
+ * so that its log is not even recovered. A protected partition is reported as protected only if the
+ * user's configs would have removed a segment.
  */
 export function planRetention(
   target: RetentionTarget,
@@ -190,7 +209,10 @@ export function planRetention(
   }
 }
 
-/** The partitions that lose segments. The one that frees most comes first, so that a full disk has room for the checkpoints. */
+/**
+ * Returns the partitions that lose segments. The one that frees the most space comes first, so that
+ * a full disk gets room for the checkpoints.
+ */
 export function dueTargets(
   planned: readonly { readonly target: RetentionTarget; readonly plan: RetentionOutcome }[],
 ): readonly RetentionTarget[] {
@@ -200,6 +222,7 @@ export function dueTargets(
     .map(({ target }) => target)
 }
 
+/** Runs the retention pass of one partition, with the limits that its protection allows. */
 export function retainTarget(
   target: RetentionTarget,
   options: RepairOptions,
@@ -210,12 +233,17 @@ export function retainTarget(
   return retainPartition(target, { ...options, config }, isShownInFull)
 }
 
-/** Whether the backups stay on the disks of their partitions, so that no space is freed. */
+/**
+ * Whether the backups stay on the disks of their partitions, so that the command frees no space.
+ */
 export function keepsSpace({ backup, backupDir }: RepairOptions): boolean {
   return backup && backupDir === undefined
 }
 
-/** Throws StorageIoError if a disk has no room for the backups, once instead of for each partition. */
+/**
+ * Throws StorageIoError if a disk has no room for the backups. This reports the problem once,
+ * instead of for each partition.
+ */
 export function ensureRoomForBackups(
   targets: readonly RetentionTarget[],
   options: RepairOptions,

@@ -1,3 +1,8 @@
+/**
+ * Applies retention to one partition, for the `retain` command. Like every repair, the pass runs
+ * first in memory and then on the disk (operations/repair/run.ts). Unlike a broker, it judges the
+ * age of a segment by its records if the time index is wrong, and it works on a full disk.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigProperties,
@@ -24,19 +29,23 @@ import { removeSegmentsFirst } from './full-disk.ts'
 const LIMITS = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
 
 export interface RetentionPass extends RepairResult {
-  /** What decided, by Kafka's names. */
+  /** The topic configs that governed the pass, by their names in Kafka. */
   readonly settings: ConfigProperties
   readonly segmentsRemoved: number
-  /** The time index of a segment whose age decides contradicts its records. A broker would go by that index. */
+  /**
+   * Present if the time index of a segment whose age mattered contradicts its records. A broker
+   * would go by that index.
+   */
   readonly hasWrongTimeIndex?: true
 }
 
 /**
- * Whether a pass is shown with the number of its removed records. Counting them means reading
- * them, so the others have only their offsets. It is asked before any file changes.
+ * Decides whether the result of a pass is shown with the number of removed records. Counting them
+ * means reading them, so other results have only the offsets. It is called before any file changes.
  */
 export type IsShownInFull = (pass: RetentionPass) => boolean
 
+/** Whether the configs include the cleanup policy or a retention limit. */
 export function knowsRetention(config: ConfigProperties): boolean {
   return LIMITS.some((name) => config[name] !== undefined)
 }
@@ -48,9 +57,9 @@ export function unknownRetentionError(): InvalidArgumentError {
 }
 
 /**
- * The settings of a retention pass over a partition that was named by itself.
+ * Returns the settings for a retention pass over a partition that the user named by itself.
  *
- * Throws InvalidArgumentError if none of them is known, InvalidConfigError if one is wrong.
+ * Throws InvalidArgumentError if none of them is known, and InvalidConfigError if one is invalid.
  */
 export function retentionSettings(target: RepairTarget, options: RepairOptions): ConfigProperties {
   const { config } = options
@@ -68,7 +77,11 @@ export function retentionSettings(target: RepairTarget, options: RepairOptions):
   return withoutClusterLimits(target, options, settings)
 }
 
-/** Whether a topic is compacted, whatever the user gave, and even if its metadata log is damaged. */
+/**
+ * Returns the evidence that the topic itself is compacted, or undefined if there is none. It
+ * ignores the configs that the user gave, and also uses the readable part of a damaged metadata
+ * log.
+ */
 export function ownCompaction(target: RepairTarget, { fs }: RepairOptions): Compaction | undefined {
   const { node = nodeAround(fs, target.dir) } = target
   const known = targetCompaction({ ...target, node }, { fs, config: {} })
@@ -77,7 +90,10 @@ export function ownCompaction(target: RepairTarget, { fs }: RepairOptions): Comp
   return read && { ...read, reason: 'the readable part of the metadata log says so' }
 }
 
-/** Why a topic is spared although no config has its policy. */
+/**
+ * Returns the reason for assuming that a topic is compacted, or undefined if a config gives its
+ * `cleanup.policy`. The caller uses it only if the topic is treated as compacted.
+ */
 function guessOf(target: RepairTarget, options: RepairOptions): string | undefined {
   if (options.config['cleanup.policy'] !== undefined) return undefined
   return (ownCompaction(target, options) ?? { reason: 'Kafka keeps its own state in it' }).reason
@@ -90,7 +106,10 @@ export function refuseTieredRetention(target: RepairTarget, options: RepairOptio
   refuseTiered(target, options, why)
 }
 
-/** One retention pass: removes the segments that are wholly below the log start, too old, or too many. */
+/**
+ * Runs one retention pass. It removes the segments that lie wholly below the log start offset,
+ * exceed `retention.bytes` or are older than `retention.ms`.
+ */
 export function retainPartition(
   target: RepairTarget,
   options: RepairOptions,
@@ -110,7 +129,10 @@ export function retainPartition(
         ]
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0
-  /** Where the log is to start, if a wrong time index keeps the log from finding that itself. */
+  /**
+   * The offset at which the log must start, if a wrong time index keeps the `Log` from finding it.
+   * The plan sets it.
+   */
   let ownStart: bigint | undefined
   const withLog = <T>(files: Permitted, work: (writer: PartitionWriter) => T): T =>
     withWriter(files, target, { ...options, config }, (writer) => {
@@ -158,7 +180,8 @@ export function retainPartition(
       hasWork = segmentsRemoved > 0 || (outcome.loaded?.length ?? 0) > 0
       return outcome
     },
-    // What opening the log would tidy is no reason to fail, in a loop over all partitions of a full disk.
+    // On a full disk, the routine cleanup of opening the log is left out if there is no other work.
+    // It could fail, and that would stop a loop over all partitions.
     concerns: () => hasWork || !isFull(),
     act: (disk, changes) => {
       if (isFull() && removeSegmentsFirst(disk.fs, target, { changes, logStartOffset }, options)) {
@@ -170,14 +193,20 @@ export function retainPartition(
   return passOf(result)
 }
 
-/** Makes the log delete the segments below an offset, and none by its time indexes. */
+/**
+ * Prepares the log so that its next retention pass deletes the segments below `offset`, and none by
+ * their time indexes.
+ */
 function expireBefore(log: Log, offset: bigint): void {
   log.updateConfig({ ...log.config, retentionMs: -1n })
   if (offset > (log.segments.at(-1)?.baseOffset ?? offset)) log.roll()
   if (offset > (log.segments[0]?.baseOffset ?? offset)) log.incrementLogStartOffset(offset)
 }
 
-/** The rest of a pass whose segments are gone already. */
+/**
+ * Completes a pass whose segments were already deleted to free a full disk, by recording the new
+ * log start offset.
+ */
 function moveStart(
   disk: Permitted,
   target: RepairTarget,
@@ -188,6 +217,7 @@ function moveStart(
     writer.log.updateHighWatermark(offset)
     if (writer.log.incrementLogStartOffset(offset)) writer.offsets.set({ logStartOffset: offset })
   }
-  // Like a tiered log it still starts below its first segment, and needs the producer snapshot there.
+  // The log is opened as a tiered one, because it too starts below its first segment, and needs the
+  // producer snapshot there.
   withWriter(disk, target, options, move, { isTiered: true })
 }

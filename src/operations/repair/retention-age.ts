@@ -1,15 +1,26 @@
-/** How old a segment is for `retain`. A broker believes the time index, which a copy or a crash can leave wrong. */
+/**
+ * Finds the age of a segment for the `retain` command. A broker trusts the time index for that, but
+ * a copy or a crash can leave the index wrong, so the batches are read as well.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import { type NewestRecord, newestRecord } from '../../sources/scan/segment-age.ts'
 import { type FileSystem, type LogSegment, openWalk } from '../../storage/index.ts'
 
 export interface SegmentAge {
+  /** The time from which the age counts, in milliseconds since 1970. */
   readonly timestamp: bigint
-  /** The newest record. If the time index is used, damage may hide a newer one. If the file's time is, no record has a timestamp. */
+  /**
+   * The source of `timestamp`, which is normally the newest record. It is `time-index` if damage
+   * may hide a newer record, and `file`, for the file's modification time, if no record has a
+   * timestamp.
+   */
   readonly origin: NewestRecord | 'time-index' | 'file'
 }
 
-/** Reads the headers of the batches, and checks their checksums only if the time index contradicts them. */
+/**
+ * Returns the age of a segment. It reads the batch headers, and verifies the checksums only if the
+ * time index contradicts the headers.
+ */
 export function ageOf(fs: FileSystem, segment: LogSegment): SegmentAge {
   const indexed = segment.maxTimestamp
   const believed = newestRecord(segment)

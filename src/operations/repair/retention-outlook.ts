@@ -1,4 +1,8 @@
-/** What a user must know about a plan of retention, beyond the segments that it removes. */
+/**
+ * Collects what the user of the `retain` command must know about its plans, beyond the segments
+ * that they remove: risky limits, protected topics, and the reasons why no space is freed.
+ * render/repair/retention-notes.ts turns it into text.
+ */
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -17,7 +21,7 @@ export interface PlannedRetention {
   readonly plan: RetentionOutcome
 }
 
-/** A log of which nothing is removed. */
+/** A log from which nothing is removed, and the reason. */
 export interface KeptLog {
   readonly partition: string
   readonly bytes: number
@@ -26,24 +30,34 @@ export interface KeptLog {
 }
 
 export interface RetentionOutlook {
-  /** What is wrong with each damaged metadata log. */
+  /** The error message of each damaged metadata log. */
   readonly metadataErrors: readonly string[]
   /** The topics that lose segments although their configs are unknown. */
   readonly unknownTopics: readonly string[]
   /** The topics that lose segments although their own retention is unlimited. */
   readonly unlimitedTopics: readonly string[]
-  /** The topics that keep their own limits instead of the given ones. */
+  /** The topics that keep their own limits instead of those that the user gave. */
   readonly protectedTopics: readonly string[]
-  /** The partitions with a wrong time index. */
+  /** The partitions that have a wrong time index. */
   readonly misdated: readonly string[]
-  /** The `.deleted` files that stay, by partition. */
+  /** The size of the `.deleted` files that stay, by partition. */
   readonly deletedBytes: ReadonlyMap<string, number>
-  /** The backups of earlier repairs, by partition. Like the next, it is empty if space is freed. */
+  /**
+   * The size of the backups of earlier repairs, by partition. It is empty if any partition loses
+   * segments.
+   */
   readonly backupBytes: ReadonlyMap<string, number>
+  /**
+   * The largest logs, with the reason why each is kept. It is empty if any partition loses
+   * segments.
+   */
   readonly largestLogs: readonly KeptLog[]
 }
 
-/** @param given the configs that the user gave */
+/**
+ * Summarizes the plans of all partitions.
+ * @param given the configs that the user gave
+ */
 export function retentionOutlook(
   all: readonly PlannedRetention[],
   given: ConfigProperties,
@@ -79,8 +93,9 @@ export function retentionOutlook(
 }
 
 /**
- * Throws LossNotAcceptedError if a whole log directory would lose records of topics whose configs are unknown. The limits were
- * not meant for compacted topics, and nothing tells which those are.
+ * Throws LossNotAcceptedError if the user named a whole log directory, and topics whose configs are
+ * unknown would lose records. The limits were not meant for compacted topics, and without the
+ * configs nothing shows which topics those are.
  */
 export function refuseUnknownTopics(all: readonly PlannedRetention[]): void {
   const offsetsOf = ({ plan }: PlannedRetention): bigint =>
@@ -119,7 +134,10 @@ function sizesOf(
   )
 }
 
-/** No limit on the size is Kafka's default, so only `retention.ms` shows that all is to be kept. */
+/**
+ * Whether the plan applies a limit to a topic that is configured to keep everything. An unlimited
+ * size is Kafka's default, so only an unlimited `retention.ms` shows that intent.
+ */
 function overridesUnlimited({ target: { node, topic }, plan }: PlannedRetention): boolean {
   if ('spared' in plan || !parseLogConfig(plan.settings).delete) return false
   const own = node?.despiteDamage().effectiveConfigsOf(topic)

@@ -1,4 +1,7 @@
-/** Why a retention pass removes each segment, and why it stops. */
+/**
+ * Explains a pass of the `retain` command: why each segment is removed, and why the pass stops
+ * where it does.
+ */
 import { join } from 'node:path'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import {
@@ -12,17 +15,20 @@ import type { RepairFinding, RepairTarget } from './result.ts'
 import { ageOf, type SegmentAge } from './retention-age.ts'
 
 export interface RetentionReasons {
-  /** One for each segment that is removed. */
+  /** One finding for each segment that is removed, oldest first. */
   readonly removed: readonly RepairFinding[]
-  /** The record that keeps the first remaining segment, and with it all later ones. */
+  /**
+   * At most one finding, which names the record that is too young for the first remaining segment
+   * to be removed. That keeps all later segments too.
+   */
   readonly kept: readonly RepairFinding[]
-  /** The age of a segment decides, and its time index is wrong. */
+  /** Whether a segment whose age mattered has a wrong time index. */
   readonly isMisdated: boolean
 }
 
 /**
- * Applies the rules in the order of `Log.deleteOldSegments`, but goes by the age of the records and not
- * by the time index. It reads only the segments whose age decides.
+ * Applies the rules in the order of `Log.deleteOldSegments`, without changing the log. It judges
+ * age by the records and not by the time index, and reads only the segments whose age matters.
  */
 export function retentionReasons(target: RepairTarget, log: Log, now: bigint): RetentionReasons {
   const { config, logStartOffset, logEndOffset, highWatermark } = log
@@ -49,7 +55,7 @@ export function retentionReasons(target: RepairTarget, log: Log, now: bigint): R
   const kept: RepairFinding[] = []
   let isMisdated = false
   if (!config.delete || config.retentionMs < 0n) return { removed, kept, isMisdated }
-  // A limit of no bytes takes all that retention may ever remove.
+  // A size limit of 0 bytes selects every segment that retention may ever remove.
   const removable = new Set(
     deletableBySize({ ...rest(), config: { ...config, retentionBytes: 0n } }),
   )

@@ -1,4 +1,7 @@
-/** Decides what `retain` spares. docs/reference/repairs.md has the same rules as a table. */
+/**
+ * Decides which partitions the `retain` command protects from the limits that the user gave, such
+ * as compacted topics and Kafka's own. docs/reference/repairs.md has the same rules as a table.
+ */
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 
@@ -7,37 +10,50 @@ const KSQL_COMMAND_TOPIC = /^_confluent-ksql-.*_command_topic$/
 
 export interface RetentionFacts {
   readonly topic: string
-  /** The user has named this one topic, this directory among those of other topics, or neither. */
+  /**
+   * How the user chose the partition: as part of the only named topic (`topic`), by its directory
+   * among those of other topics (`directory`), or only through its log directory (`no`).
+   */
   readonly named: 'topic' | 'directory' | 'no'
-  /** The partition is a stray or moves between disks, and its directory was not named. */
+  /**
+   * Whether the partition is a stray or is moving between disks, and the user did not name its
+   * directory.
+   */
   readonly isSetAside: boolean
   readonly isTiered: boolean
-  /** The `cleanup.policy` with `compact` that the topic is known or guessed to have. */
+  /**
+   * The topic's `cleanup.policy` if that is known or assumed to include `compact`, and otherwise
+   * undefined.
+   */
   readonly compaction: string | undefined
   /** The topic's own configs. */
   readonly own: ConfigProperties
-  /** Its own configs, overridden by those that the user gave. */
+  /** The topic's own configs, overridden by those that the user gave. */
   readonly wanted: ConfigProperties
 }
 
 export type Protection = 'compacted' | 'internal' | 'tiered' | 'set-aside'
 
 export interface RetentionRule {
-  /** Why the configs that the user gave may not remove more than the topic's own. */
+  /**
+   * The reason why the user's configs may not remove more than the topic's own would, or undefined
+   * if they may.
+   */
   readonly protection: Protection | undefined
-  /** False if the log is not even opened. */
+  /** Whether the log is opened at all. If not, the partition stays untouched. */
   readonly isOpened: boolean
-  /** The policy and the two limits that apply. */
+  /** The `cleanup.policy`, `retention.ms` and `retention.bytes` that apply. */
   readonly settings: ConfigProperties
 }
 
 /**
- * The first row that applies decides. A limit that is not known does not apply, because Kafka's
- * default of seven days would delete records that the user did not mean to delete.
+ * Returns the rule for one partition. Of the tests at the end, the first that applies decides. An
+ * unknown limit is treated as unlimited, because Kafka's default of seven days would delete records
+ * that the user did not mean to delete.
  */
 export function retentionRule(facts: RetentionFacts): RetentionRule {
   const { topic, named, compaction, own, wanted } = facts
-  // Not all of Kafka's topics are compacted, but a broker needs their old records just as much.
+  // Not all of Kafka's own topics are compacted, but a broker needs their old records just as much.
   const policy = compaction ?? (isKafkasOwn(topic) ? 'compact' : 'delete')
   const settings = {
     'cleanup.policy': wanted['cleanup.policy'] ?? policy,
@@ -45,12 +61,18 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
     'retention.bytes': wanted['retention.bytes'] ?? '-1',
   }
   const unprotected = { protection: undefined, isOpened: true, settings }
-  /** A log that is opened still loses the segments below its log start offset. */
+  /**
+   * Returns a rule under which neither limit applies. If the log is opened, it still loses the
+   * segments below its log start offset.
+   */
   const noLimits = (protection: Protection, isOpened = false): RetentionRule => ({
     protection,
     isOpened,
     settings: { ...settings, 'cleanup.policy': 'compact' },
   })
+  /**
+   * Returns a rule under which the user's limits may keep more than the topic's own, but not less.
+   */
   const ownLimits = (protection: Protection): RetentionRule => ({
     protection,
     isOpened: true,
@@ -71,7 +93,9 @@ export function retentionRule(facts: RetentionFacts): RetentionRule {
   return KSQL_COMMAND_TOPIC.test(topic) ? ownLimits('internal') : unprotected
 }
 
-/** Why the limits do not apply under a `cleanup.policy`; undefined if they do. */
+/**
+ * Returns the reason why the limits do not apply under a `cleanup.policy`, or undefined if they do.
+ */
 export function keepingPolicyOf(
   settings: ConfigProperties,
 ): 'compacted' | 'empty-policy' | undefined {
@@ -80,7 +104,7 @@ export function keepingPolicyOf(
   return config.compact ? 'compacted' : 'empty-policy'
 }
 
-/** A negative limit is none. */
+/** Returns the limit that keeps more. A negative value means unlimited. */
 function higherLimit(wanted: string, own = '-1'): string {
   if (Number(wanted) < 0) return wanted
   return Number(own) < 0 || Number(own) > Number(wanted) ? own : wanted

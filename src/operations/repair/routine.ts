@@ -1,3 +1,8 @@
+/**
+ * Recognizes routine changes: the cleanup that a broker does to a healthy partition at every start.
+ * A repair makes the same changes when it opens the log, but they are no sign of damage, so they
+ * need no backup and do not make a dry run of `recover` fail.
+ */
 import { basename, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
@@ -19,10 +24,15 @@ import {
 } from '../../storage/index.ts'
 
 /**
- * Whether a broker makes this change whenever it loads the partition, after a clean stop too: it removes files that were
- * deleted from the log, forgets leader epochs without a record yet and producers that were silent for a day, and removes
- * snapshots that are not above the log start, or that are below the log end and belong to no segment. It also lowers
- * a high watermark that lies beyond the log end.
+ * Whether a broker makes this change whenever it loads the partition, even after a clean shutdown.
+ * A broker then does these things:
+ *
+ * - It removes the `.deleted` files.
+ * - It drops the leader epochs that have no record yet, and the producers that have been silent for
+ *   a day.
+ * - It removes the snapshots that are not above the log start, or that are below the log end and
+ *   belong to no segment.
+ * - It lowers a high watermark that lies beyond the log end.
  *
  * Kafka: LogLoader.load, ProducerStateManager.removeStraySnapshots, .truncateAndReload
  */
@@ -30,7 +40,7 @@ export function isRoutine(change: FileChange, context: RoutineContext): boolean 
   const { path, sizeBefore, sizeAfter } = change
   const name = basename(path)
   if (name.endsWith(SNAPSHOT_SUFFIX) && isStraySnapshot(path, context)) return true
-  // A log of an old message format has no leader epochs, and gets an empty file for them.
+  // A log in an old message format has no leader epochs, and gets an empty file for them.
   if (sizeBefore === undefined) return name === LEADER_EPOCH_CHECKPOINT_NAME && sizeAfter === 0
   if (name === REPLICATION_OFFSET_CHECKPOINT_NAME) return true
   if (name.endsWith(DELETED_SUFFIX)) return sizeAfter === undefined
@@ -45,7 +55,7 @@ function losesUnusedEpochs(path: string, context: RoutineContext): boolean {
   const { before, after, logEndOffset } = context
   const used = epochsIn(before, path)?.filter(({ startOffset }) => startOffset < logEndOffset)
   if (used === undefined || !isDeepStrictEqual(used, epochsIn(after, path) ?? [])) return false
-  // Where recovery leaves nothing of a log, its epochs had records.
+  // If no epoch is left because recovery has emptied the log, the dropped epochs did have records.
   return used.length > 0 || segmentsOf(context).areKept
 }
 
@@ -57,7 +67,10 @@ function isStraySnapshot(path: string, context: RoutineContext): boolean {
   return offset <= context.logStartOffset || (!isBase(offset) && isBelowEnd)
 }
 
-/** A replay finds producers again that the broker had forgotten when it took the snapshot. */
+/**
+ * Whether the old and the rebuilt snapshot differ only in expired producers. Replaying the log
+ * finds producers that the broker had already forgotten when it took the snapshot.
+ */
 function differsInExpiredProducers(path: string, { before, after, now }: RoutineContext): boolean {
   const [old, rebuilt] = [before, after].map((fs) =>
     ifIntact(() => readSnapshotFile(fs, path))
@@ -70,7 +83,10 @@ function differsInExpiredProducers(path: string, { before, after, now }: Routine
   return old !== undefined && isDeepStrictEqual(old, rebuilt)
 }
 
-/** The segments before a repair. They are listed once for all its changes. */
+/**
+ * Describes the segments as they are before a repair. The directory is listed once for all changes
+ * of the repair.
+ */
 export const segmentsOf = weaklyMemoized(({ dir, before, after }: RoutineContext) => {
   const bases = segmentBases(before, dir)
   const all = new Set(bases)
@@ -78,27 +94,28 @@ export const segmentsOf = weaklyMemoized(({ dir, before, after }: RoutineContext
   return {
     bases,
     isBase: (offset: bigint): boolean => all.has(offset),
-    /** Whether the repair leaves each in its size. */
+    /** Whether the repair leaves every segment at its size. */
     areKept: logs.every((log) => before.stat(log)?.size === (after.stat(log)?.size ?? 0)),
   }
 })
 
+/** The facts about one repair that are needed to classify its changes. */
 export interface RoutineContext {
   /** The partition directory. */
   readonly dir: string
-  /** The partition as it is. */
+  /** The files as they are before the repair. */
   readonly before: FileSystem
-  /** The partition as it will be. */
+  /** The files as they will be after the repair. */
   readonly after: FileSystem
-  /** Afterwards. */
+  /** The log start offset after the repair. */
   readonly logStartOffset: bigint
-  /** Afterwards. */
+  /** The log end offset after the repair. */
   readonly logEndOffset: bigint
-  /** Milliseconds since 1970. */
+  /** The current time, in milliseconds since 1970. */
   readonly now: bigint
 }
 
-/** Undefined if the file is damaged. */
+/** Reads a `leader-epoch-checkpoint`. Returns undefined if the file is damaged. */
 export function epochsIn(fs: FileSystem, path: string): readonly EpochEntry[] | undefined {
   return ifIntact(() => LeaderEpochs.read(fs, path).entries)
 }

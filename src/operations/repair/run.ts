@@ -1,3 +1,17 @@
+/**
+ * The procedure that every repair of a partition follows, in `recover`, `reindex`, `truncate`,
+ * `retain`, `compact` and `erase`. A command describes its work as a `RepairWork`, and `runRepair`
+ * takes it through these steps:
+ *
+ * 1. It runs the work in a trial, on an overlay of the disk that keeps all changes in memory
+ *    (storage/opening/trial.ts). The changes in the overlay are the plan, and a dry run ends with
+ *    them.
+ * 2. It refuses the losses that the user has not accepted, and gets a permit, which allows the log
+ *    to be truncated only as the trial has shown (storage/opening/permit.ts).
+ * 3. It saves what will be removed in a backup (operations/repair/backup.ts).
+ * 4. It checks that nobody has written to the partition meanwhile, and runs the work again on the
+ *    disk.
+ */
 import { dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { PartitionLockedError } from '../../base/errors.ts'
@@ -60,61 +74,75 @@ import { judgePlan, type Removal } from './planned-losses.ts'
 import { isWritersOwn } from './beside-writer.ts'
 import { withLocks } from './locks.ts'
 
-/** Options of all commands that repair. */
+/** The options that all repair commands share. */
 export interface RepairOptions extends Consent {
   readonly fs: FileSystem
+  /** The topic configs with which the log is opened. */
   readonly config: ConfigProperties
   /**
-   * The part of it that the user has given.
+   * The configs that the user gave, without those from the metadata log.
    * @internal
    */
   readonly givenConfig?: ConfigProperties | undefined
-  /** Milliseconds since 1970. */
+  /** The current time, in milliseconds since 1970. */
   readonly now: bigint
   readonly dryRun: boolean
-  /** Keep what is removed. */
+  /** Whether to save what is removed in a backup. */
   readonly backup: boolean
-  /** The directory for it, instead of the partition directory. */
+  /** The directory for backups. By default a backup is made in the partition directory. */
   readonly backupDir?: string | undefined
   readonly brokerIsStopped: boolean
-  /** The release whose engine is followed; see `LogOptions`. */
+  /** The Kafka release whose behaviour the engine follows. See `LogOptions`. */
   readonly kafkaVersion?: KafkaVersion | undefined
-  /** Work on a partition that is a symbolic link out of its log directory. */
+  /**
+   * Whether to repair a partition directory that is a symbolic link to a place outside its log
+   * directory.
+   */
   readonly followLinks?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
   /** Called when the plan is complete, before the first file changes. */
   readonly beforeChange?: (() => void) | undefined
   /**
-   * Takes what a partition has lost, each time that its repair is planned.
+   * Receives a note for each range of offsets that a partition has already lost, each time that its
+   * repair is planned.
    * @internal
    */
   readonly onLoss?: ((text: string) => void) | undefined
-  /** Threads that may plan partitions or compute checksums; by default as many as the cores and the memory allow. */
+  /**
+   * The number of threads that may plan partitions or compute checksums. By default it is as many
+   * as the cores and the memory allow.
+   */
   readonly threads?: number | undefined
   /**
-   * The lock that a command on many partitions takes once.
+   * The lock of the log directory, if a command on many partitions has taken it once for all of
+   * them.
    * @internal
    */
   readonly lockedRoot?: LockedRoot | undefined
   /**
-   * Takes the plan, which is then not carried out.
+   * If this is set, the plan is passed to it, and is not carried out.
    * @internal
    */
   readonly takePlan?: ((plan: RepairPlan) => void) | undefined
 }
 
-/** Options for a dry run over several partitions, each of which finds what the ones before it would leave in the log directory. */
+/**
+ * Returns the options for a dry run over several partitions. They share one overlay, so that each
+ * partition sees the checkpoints that the earlier ones would leave in the log directory. The
+ * options of a real run are returned unchanged.
+ */
 export function carryingDryRun<O extends RepairOptions>(options: O): O {
   return options.dryRun ? { ...options, fs: new OverlayFileSystem(options.fs) } : options
 }
 
 /**
- * Options for work on the disk, which a dry run can only read. The owner calls {@link leaveDisk}.
- * @param onNote is told what the real run needs first
+ * Completes the options of a command with its file system: the disk, or for a dry run a view of the
+ * disk that can only be read. The owner must call {@link closeRepairOptions}.
+ * @param onNote receives notes on what must happen before the real run
  */
 export function onDisk(
   options: Omit<RepairOptions, 'fs' | 'kafkaVersion'> & {
-    /** As on the command line: `4.4` or `4.4.0`. */
+    /** The Kafka release as it is written on the command line: `4.4` or `4.4.0`. */
     readonly kafkaVersion?: string | undefined
   },
   onNote?: (text: string) => void,
@@ -125,84 +153,130 @@ export function onDisk(
   return { fs, ...options, kafkaVersion, givenConfig: options.config }
 }
 
-/** Closes the files that a dry run has held beside a writer. */
+/** Closes the files that a dry run has kept open because a writer was running. */
 export function leaveDisk({ fs }: RepairOptions): void {
   if (fs instanceof DryRunDisk) fs.close()
 }
 
-/** What the work reports when it is done. */
+/** The facts that the work of a command reports after its run in memory. */
 export interface RepairOutcome extends Removal {
-  /** What the work itself found. */
+  /** The findings of the work itself, without those of opening the log. */
   readonly findings: readonly RepairFinding[]
-  /** What the log is afterwards; by default it is loaded again. Work whose files in the plan have only their sizes must give it. */
+  /**
+   * The state of the log after the work. By default the log is loaded again to find it. Work whose
+   * planned files have only a size and no content must give it.
+   */
   readonly state?: FolderState
-  /** The work has found nothing to do. Unless the log needs recovery, no file changes, and a broker does its own cleanup. */
+  /**
+   * Whether the work found nothing to do. No file changes then, unless the log needs recovery. The
+   * routine cleanup is left to a broker.
+   */
   readonly isNeedless?: boolean
-  /** See {@link RepairResult}. */
+  /** See {@link RepairResult.isStillDamaged}. */
   readonly isStillDamaged?: true
 }
 
-/** One piece of work on a partition that can be done on any file system with the same result. */
+/**
+ * The work of one command on one partition. It must have the same result on any file system,
+ * because it runs in memory first and then on the disk.
+ */
 export interface RepairWork {
   readonly command: string
-  /** What the log has lost; by default that is looked up. It is `own` if the work answers for that itself. */
+  /**
+   * The offsets that the log has already lost. By default `runRepair` looks them up. The value is
+   * `own` if the work deals with them itself.
+   */
   readonly losses?: WriterLosses | 'own'
-  /** Finds out what to do and does it in memory. */
+  /** Does the work in memory, on the overlay of the trial. */
   readonly plan: (trial: Permitted<OverlayFileSystem>) => RepairOutcome
-  /** Does it; `changes` are those of the plan. */
+  /** Does the work on the disk. `changes` are the changes that `plan` made in memory. */
   readonly act: (disk: Permitted, changes: readonly FileChange[]) => void
-  /** The most that it may leave to the end of a command on many partitions; by default nothing. */
+  /**
+   * Returns the most that the work may defer to the end of a command on many partitions, given the
+   * findings of opening the log. By default nothing is deferred.
+   */
   readonly defers?: (loaded: readonly LoadFinding[]) => Deferral
-  /** It flushes the log. If it may defer its syncs, a broker does the same work after a crash, and trusts no index or snapshot that it writes. */
+  /**
+   * Present if the work is a recovery, which flushes the log. If it may defer its syncs, a broker
+   * would repeat the same work after a crash, and trust no index or snapshot that it has written.
+   */
   readonly isRecovery?: true
-  /** Whether a change of the plan will be made; by default every one is. */
+  /**
+   * Whether a change that was made in memory belongs to the repair, and will be made on the disk.
+   * By default every change does.
+   */
   readonly concerns?: (change: FileChange) => boolean
-  /** Whether a broker makes the change at every start; by default that is not known. */
+  /**
+   * Whether a change is no sign of damage, such as one that a broker makes at every start. By
+   * default no change is marked so.
+   */
   readonly isRoutine?: (change: FileChange, context: RoutineContext) => boolean
-  /** Whether the number of removed records is shown for this result; by default it is. */
+  /**
+   * Whether this result is shown with the number of removed records, which must be read to be
+   * counted. By default it is.
+   */
   readonly isShownInFull?: (plan: RepairResult) => boolean
-  /** The fingerprint of the partition, if the work has read it before its plan. */
+  /**
+   * The fingerprint of the partition (the names, sizes and times of its files), if the work has
+   * read the partition before `plan`. The repair is refused if the fingerprint has changed by the
+   * time it writes.
+   */
   readonly planned?: string
-  /** The log fetches from its leader afterwards, markers included, so no transaction is left open. */
+  /**
+   * Present if the log will fetch from its leader afterwards, markers included, so that no
+   * transaction is left open.
+   */
   readonly isOfFollower?: true
-  /** The partition directory was created for this work, so undoing it removes the directory. */
+  /**
+   * Whether the partition directory was created for this work, so that undoing the work removes it.
+   */
   readonly createsDirectory?: boolean
-  /** What the plan learns of the logs. */
+  /** The record of the batches whose checksums the run in memory has verified. */
   readonly verifiedLogs?: VerifiedLogs | undefined
 }
 
-/** Some work that was done in memory. */
+/** The state of a repair after its run in memory. */
 interface TriedWork {
   readonly work: RepairWork
   readonly judged: ReturnType<typeof judgePlan>
-  /** Has the partition as it will be. */
+  /** The file system that has the partition as it will be after the repair. */
   readonly overlay: OverlayFileSystem
   readonly outcome: RepairOutcome
   readonly losses: WriterLosses | undefined
-  /** The fingerprint of the partition before. */
+  /** The fingerprint of the partition before the repair. */
   readonly planned: string
-  /** Gives up the proven losses before the work. */
+  /**
+   * Removes the evidence of the log's proven losses, so that accepted losses are not reported
+   * again. It runs before the work, and is undefined if there are none.
+   */
   readonly giveUp: ((fs: FileSystem) => void) | undefined
 }
 
-/** What a repair is going to do. */
+/** Everything that is needed to carry out a repair on the disk. */
 export interface RepairPlan extends TriedWork {
-  /** Undefined in a dry run. */
+  /** The permit with which the log may be opened on the disk, or undefined in a dry run. */
   readonly permit: Permit | undefined
-  /** Those that will be made. */
+  /** The changes that will be made on the disk. */
   readonly changes: readonly FileChange[]
-  /** The last writer has failed or was killed. What it has left may not be on the disk, so the work is done in any case. */
+  /**
+   * Whether the last writer failed or was killed, and left its lock file. Its changes may not be
+   * durable, so the work is done even if the plan has no changes.
+   */
   readonly isRepeated: boolean
-  /** Undefined if nothing is to be kept. */
+  /** The backup to make, or undefined if none is needed. */
   readonly backup: BackupPlan | undefined
+  /** Returns what the repair may defer to the end of a command on many partitions. */
   readonly deferral: (hasBackup: boolean) => Deferral
-  /** It changes only side files of the partition, and may raise its recovery point. */
+  /**
+   * Whether the repair changes only side files of the partition (indexes, snapshots and
+   * checkpoints), and at most raises its recovery point.
+   */
   readonly isSideOnly: () => boolean
 }
 
 /**
- * Does some work first in memory, over the partition as it is, which shows what would change and whether it can be done
- * at all; then keeps what will be removed; then does it. With `dryRun` the first step is all.
+ * Repairs one partition, in the steps that the top of this file describes. The run in memory shows
+ * what would change, and whether the work can be done at all. With `dryRun`, nothing more happens.
  */
 export function runRepair(
   target: RepairTarget,
@@ -240,7 +314,10 @@ function tryInMemory(target: RepairTarget, options: RepairOptions, work: RepairW
   return { work, overlay, outcome, judged, losses, planned, giveUp }
 }
 
-/** Throws LossNotAcceptedError if the work needs a consent that it lacks. */
+/**
+ * Builds the result and the plan from the run in memory. Unless this is a dry run, it throws
+ * LossNotAcceptedError if the work needs a consent that the user has not given.
+ */
 function describe(
   target: RepairTarget,
   options: RepairOptions,
@@ -257,7 +334,7 @@ function describe(
     findings: found,
     state,
   } = outcome
-  // Read from the overlay before the disk below it changes.
+  // The state is read from the overlay now, before the disk below it changes.
   const after =
     state ??
     folderState(overlay, target.dir, {
@@ -268,6 +345,8 @@ function describe(
   for (const text of losses?.notes ?? []) onLoss?.(text)
   const all = overlay.changes()
   const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
+  // In a dry run beside a running writer, the changes that this writer will make itself are left
+  // out.
   const writers = new Set(all.filter((change) => isWritersOwn(change, context)))
   const writersFiles = new Set(Array.from(writers, ({ path }) => shownPath(target, path)))
   const reported = all.filter(
@@ -290,6 +369,7 @@ function describe(
           after,
         )
   const isRepeated = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
+  // If the work has nothing to do and all changes are routine, the partition is not touched.
   const isLeft =
     isNeedless === true && !isRepeated && reported.every((change) => isRoutine(change, context))
   const changes = isLeft ? [] : reported
@@ -344,12 +424,16 @@ function describe(
   return { result, plan: { ...trial, permit, changes, isRepeated, backup, deferral, isSideOnly } }
 }
 
-/** Does the work a second time, on the disk. @returns the directory of the backup, as it is shown */
+/**
+ * Makes the backup, and does the work a second time, on the disk.
+ * @returns the display path of the backup directory, or undefined if none was made
+ */
 function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): string | undefined {
   const { fs, dryRun } = options
   const { work, overlay, changes, giveUp, permit } = plan
   if (dryRun && fs instanceof OverlayFileSystem) carryRootChanges(target, overlay, fs)
-  // The mark of an accepted gap may change no more than the time of a file.
+  // Accepting a loss counts as work even without changes, because the mark of an accepted gap may
+  // change only the time of a file.
   const givesUp = giveUp !== undefined && plan.outcome.loaded !== undefined
   if (permit === undefined || (changes.length === 0 && !givesUp && !plan.isRepeated))
     return undefined
@@ -364,7 +448,8 @@ function apply(target: RepairTarget, options: RepairOptions, plan: RepairPlan): 
       work.act({ fs: keeping ?? fs, permit }, changes)
     })
   } catch (error) {
-    // Work that locks the partition twice may be refused after it has changed segments.
+    // Another writer has the lock, so the backup is discarded, unless segments have changed
+    // already. That can happen in work that locks the partition twice.
     if (error instanceof PartitionLockedError && keeping?.hasReplacedLog === false)
       keeping.discard()
     throw error
@@ -387,7 +472,10 @@ function requireUnchanged(
   )
 }
 
-/** The next partition of a dry run finds the files of the log directory as this one would leave them. */
+/**
+ * Copies the changed checkpoints of the log directory into the shared overlay of a dry run, so that
+ * the next partition sees them as this one would leave them.
+ */
 function carryRootChanges(
   target: RepairTarget,
   from: OverlayFileSystem,
@@ -400,7 +488,10 @@ function carryRootChanges(
   }
 }
 
-/** Makes the changes of a repair, under the lock that a command on many partitions takes once. */
+/**
+ * Runs `work`, which changes a partition. If the command holds the lock of the log directory for
+ * many partitions, the work runs under that lock and may defer what `deferral` allows.
+ */
 export function changePartition(
   { dir }: RepairTarget,
   options: RepairOptions,
@@ -431,7 +522,10 @@ function folderState(
   })
 }
 
-/** The end of the last batch of the last segment, as far as its headers can be followed; undefined without a segment. */
+/**
+ * Returns the log end offset before a repair: the end of the last batch that can be reached through
+ * the headers of the last segment. Returns undefined if there is no segment.
+ */
 function readableEnd(
   fs: FileSystem,
   dir: string,
@@ -439,9 +533,15 @@ function readableEnd(
     isIntact,
     reached,
   }: {
-    /** Opening the log has found nothing to repair, so the headers before the last index entry need not be followed. */
+    /**
+     * Whether opening the log found nothing to repair, so that the walk may start at the last index
+     * entry.
+     */
     readonly isIntact: boolean
-    /** Where a batch begins that the walk over a log reaches, as late as possible. */
+    /**
+     * Returns the byte position of the latest batch that is already known to be reachable, at which
+     * the walk can start, or undefined if none is known.
+     */
     readonly reached: (path: string, size: number) => number | undefined
   },
 ): bigint | undefined {

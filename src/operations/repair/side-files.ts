@@ -1,3 +1,9 @@
+/**
+ * Checks and rebuilds the side files that are not plain indexes of the batches: the checkpoints of
+ * a log directory, `partition.metadata` and `leader-epoch-checkpoint`. The `reindex` command
+ * rebuilds them in an `overlay`, which keeps its changes in memory, and `recover` reports those
+ * that a recovery leaves wrong.
+ */
 import { basename, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { weaklyMemoized } from '../../base/collections/memoized.ts'
@@ -42,21 +48,23 @@ import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { missingTopicIdHint } from '../../sources/start-checks/remedy.ts'
 import { repairCommand } from '../../sources/hints.ts'
 
-/** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
+/** The sources of the topic id that a damaged `partition.metadata` has lost. */
 export interface TopicIds {
-  /** The first source. */
+  /** Looks up the id of a topic, as in the metadata log. It is asked first. */
   readonly topicIdOf?: TopicIdSource | undefined
-  /** Named by the user, for a topic whose id nothing else names. */
+  /** The id that the user gave with `--topic-id`. It is used only if no other source has one. */
   readonly topicId?: string | undefined
 }
 
-/** The files beside the logs that were rebuilt, by path, and why. */
+/** The side files that were rebuilt, by path, each with a finding that says why. */
 export type RebuiltSideFiles = Map<string, RepairFinding>
 
 /**
- * Rebuilds, in `overlay`, the checkpoints of the log directory that cannot be read. A line that is whole, and names a partition
- * that exists and an offset that it can have, is kept. Recovery points are the exception: they become the log start, so that
- * every batch is checked again. What has no line is 0 for a broker, which finds out itself, except for the log start.
+ * Rebuilds, in `overlay`, the checkpoints of the log directory that cannot be read. A line is kept
+ * if it is complete, and names an existing partition and an offset that this partition can have.
+ * Recovery points are the exception: they are set to the start of each log, so that every batch is
+ * checked again. A broker takes a missing line as 0 and finds the true value itself, except for the
+ * log start offset.
  */
 export function rebuildRootCheckpoints(
   target: RepairTarget,
@@ -84,13 +92,20 @@ export function rebuildRootCheckpoints(
   }
 }
 
-/** A broker takes a missing or empty file for one without entries, and would serve the records that were deleted. */
+/**
+ * Returns the reason why `log-start-offset-checkpoint` must be rebuilt although it can be read, or
+ * undefined. A broker takes a missing or empty file for one without entries, and would serve
+ * records that the leader epochs show to be deleted.
+ */
 function lossOfStarts(fs: FileSystem, path: string, { dir }: RepairTarget): string | undefined {
   if (!isBlankCheckpoint(fs, path) || findStartInEpochs(fs, dir) === undefined) return undefined
   return fs.exists(path) ? 'it is empty' : 'it is missing'
 }
 
-/** What is said of a log start that only the leader epochs still have. */
+/**
+ * Returns a finding if the log start offset is lost from its checkpoint, and only the leader epochs
+ * still show it.
+ */
 export function lostLogStart(target: RepairTarget, fs: FileSystem): RepairFinding | undefined {
   const root = dataRootOf(fs, target.dir)
   const path = root && join(root, LOG_START_OFFSET_CHECKPOINT_NAME)
@@ -102,14 +117,18 @@ export function lostLogStart(target: RepairTarget, fs: FileSystem): RepairFindin
   }
 }
 
-/** Whether the topic id of a partition has to be found elsewhere. */
+/**
+ * Whether a partition's `partition.metadata` is missing or unreadable, so that its topic id must be
+ * found elsewhere.
+ */
 export function needsTopicId({ dir }: RepairTarget, fs: FileSystem = diskFileSystem): boolean {
   return topicIdProblem(fs, dir) !== undefined
 }
 
 /**
- * Rebuilds, in `overlay`, a `partition.metadata` that is missing or cannot be read: with the id that is known, else the one
- * that was given. A file without either is left as it is, and its damage is returned.
+ * Rebuilds, in `overlay`, a `partition.metadata` that is missing or cannot be read. It uses the
+ * topic id that other files have, or otherwise the one that the user gave. Without either, the file
+ * is left as it is, and its damage is returned.
  */
 export function rebuildPartitionMetadata(
   target: RepairTarget,
@@ -130,21 +149,28 @@ export function rebuildPartitionMetadata(
   return undefined
 }
 
-/** A repair gives no topic another id, so all partitions of a command share one listing. */
+/**
+ * Returns the lookup of topic ids in the other partition directories of the node. A repair never
+ * changes a topic's id, so all partitions of a command share one listing.
+ */
 function siblingsOf({ node }: RepairTarget): Siblings | undefined {
   return node && siblingsInNode(node)
 }
 
 const siblingsInNode = weaklyMemoized(({ fs }: NodeLayout) => siblingsOn(fs))
 
-/** What is said of a `partition.metadata` that is missing; brokers with ZooKeeper did without it. */
+/**
+ * Returns a finding if `partition.metadata` is missing in a KRaft log directory. Brokers with
+ * ZooKeeper do not need the file.
+ */
 export function missingTopicId(
   target: RepairTarget,
   fs: FileSystem,
   { topicIdOf = (_, topic) => target.node?.topic(topic)?.topicId }: TopicIds = {},
 ): RepairFinding | undefined {
   const { dir, shown, node } = target
-  // The id of the metadata log is fixed, and formatting does not write it.
+  // The metadata log needs no such file, because its topic id is fixed, and formatting does not
+  // write it.
   if (fs.exists(join(dir, PARTITION_METADATA_NAME)) || !isCheckpointedFolder(basename(dir)))
     return undefined
   const root = dataRootOf(fs, dir)
@@ -163,8 +189,9 @@ export function missingTopicId(
 }
 
 /**
- * Decides between the `leader-epoch-checkpoint` of the disk and the one that recovery has built in `overlay` from the batches.
- * A readable one with entries stays: it may know epochs whose batches compaction or retention has removed.
+ * Decides whether the `leader-epoch-checkpoint` that recovery has built in `overlay` from the
+ * batches replaces the one on the disk, and if so adds it to `rebuilt`. A readable file with
+ * entries stays, because it may have epochs whose batches compaction or retention has removed.
  */
 export function rebuildEpochs(
   target: RepairTarget,
@@ -191,7 +218,10 @@ export function rebuildEpochs(
   })
 }
 
-/** The base offset of the first segment of each partition that checkpoints list, by the name of its directory. */
+/**
+ * Returns the base offset of the first segment of each partition that belongs in the checkpoints,
+ * by the name of its directory.
+ */
 function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
   const offsets = new Map<string, bigint>()
   for (const name of fs.list(root)) {
@@ -211,7 +241,10 @@ function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
   return offsets
 }
 
-/** The lines of a damaged checkpoint that are whole and can be right, by the name of the partition's directory. */
+/**
+ * Returns the lines of a damaged checkpoint that are complete and plausible, by the name of the
+ * partition's directory.
+ */
 function possibleLines(
   fs: FileSystem,
   path: string,
@@ -223,7 +256,8 @@ function possibleLines(
 }
 
 /**
- * Refuses a topic id that was given if it is not that of the one topic which lacks its own.
+ * Checks the id that the user gave with `--topic-id`. It is refused if it is malformed, belongs to
+ * another topic, contradicts the known id, or if several topics lack theirs.
  * @throws InvalidArgumentError
  */
 export function ensureTopicId(

@@ -1,7 +1,10 @@
 /**
- * Most repairs leave the segments alone, and change only the side files. Any thread can plan such a
- * repair into plain data, and its files are then written without a second run of the engine. A
- * partition that needs more, such as a cut or a consent, gets no such plan.
+ * Plans a repair that changes only side files, which are the indexes, snapshots and checkpoints
+ * beside the `.log` files. Most partitions need no more than that from `recover` and `reindex`. Any
+ * thread can turn such a repair into plain data, a `SidePlan`, whose files the command then writes
+ * without running the engine again (operations/repair/locked-roots.ts). A partition that needs
+ * more, such as a truncation or the user's consent, gets no plan and is repaired in the ordinary
+ * way.
  */
 import { basename, dirname, join } from 'node:path'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
@@ -39,50 +42,69 @@ import type { RepairOptions, RepairPlan } from './run.ts'
 
 /** A repair that can be planned ahead. */
 export interface SideRepairKind<O extends RepairOptions> {
-  /** Tells a worker which one it is. */
+  /** The name by which a worker thread finds the repair. */
   readonly name: 'recover' | 'reindex'
-  /** Changes files only through `runRepair`. */
+  /**
+   * Repairs one partition. It must change files only through `runRepair`, so that the plan can be
+   * taken from there.
+   */
   readonly repair: (target: RepairTarget, options: O) => RepairResult
-  /** Whether a quick look shows that a plan would be in vain, or that the partition keeps all threads busy by itself. */
+  /**
+   * Whether a quick look shows that planning is pointless, or that the partition is large enough to
+   * keep all threads busy by itself.
+   */
   readonly needsWholeRepair: (target: RepairTarget, options: O) => boolean
-  /** Adds what the partition shows after its repair. */
+  /** Adds to the result the damage that the partition still shows after its repair. */
   readonly inspect?: (result: RepairResult, target: RepairTarget, options: O) => RepairResult
 }
 
 export interface SidePlan {
   readonly result: RepairResult
-  /** For `onLoss`. */
+  /** The notes on lost offsets, which the command passes to `RepairOptions.onLoss`. */
   readonly notes: readonly string[]
-  /** Undefined if the recovery point stays. */
+  /** The new recovery point, or undefined if it does not change. */
   readonly point?: RaisedPoint | undefined
-  /** Undefined in a dry run, and if nothing changes. */
+  /** The files to write. It is undefined in a dry run, and if nothing changes. */
   readonly write?: SideWrite | undefined
 }
 
 export interface SideWrite {
   readonly change: SideChange
   readonly backup: BackupPlan | undefined
-  /** The plan holds only while the partition has this fingerprint, and its log directory says this of it. */
+  /**
+   * The fingerprint of the partition (the names, sizes and times of its files) when it was planned.
+   * The plan is valid only while this and the next field are unchanged.
+   */
   readonly fingerprint: string
+  /**
+   * The state that the log directory's checkpoints and markers gave the partition when it was
+   * planned.
+   */
   readonly rootState: RootState | undefined
 }
 
-/** The partitions that a command repairs, as plain data. */
+/** The partitions that a command repairs, as plain data that can be sent to a worker. */
 export interface SideJob {
-  /** By their directories. */
+  /** The files of each log directory that the plans depend on, by the path of the directory. */
   readonly roots: ReadonlyMap<string, RootFiles>
-  /** Undefined for a partition that gets no plan. */
+  /** The partitions in the command's order. An entry is undefined if its partition gets no plan. */
   readonly targets: readonly (Pick<PartitionPath, 'dir' | 'shown' | 'root'> | undefined)[]
-  /** Those of the command that are plain data. */
+  /** The options of the command that are plain data. */
   readonly options: Readonly<Record<string, unknown>>
-  /** The names of its other options. A partition that calls one gets no plan. */
+  /**
+   * The names of the options that are functions. A partition whose repair calls one of them gets no
+   * plan.
+   */
   readonly callbacks: readonly string[]
 }
 
-/** What an entry of `filesChanged` and its finding take in memory, roughly. */
+/** A rough estimate of the memory that one entry of `filesChanged` and its finding take. */
 const BYTES_PER_CHANGE = 1000
 
-/** Returns what plans the nth partition. It only reads, and its result is undefined for a partition that gets no plan. */
+/**
+ * Returns the task that plans the partition at an index. The task only reads, and its result is
+ * undefined for a partition that gets no plan.
+ */
 export function sidePlanner<O extends RepairOptions>(
   kind: SideRepairKind<O>,
   { roots, targets, options, callbacks }: SideJob,
@@ -105,12 +127,14 @@ export function sidePlanner<O extends RepairOptions>(
       dir,
     )
     try {
-      // `reindex` can turn a directory of partitions into a log directory.
+      // The partition's log directory may have changed since the job was made, because `reindex`
+      // can turn a plain directory of partitions into a log directory.
       if (dataRootOf(cached, dir) !== root) return undefined
       const config = topicSettings(cached, node && (() => node))(dir, common.config).applied
       return planPartition(kind, { dir, shown, node }, { ...common, fs: cached, config })
     } catch {
-      // The command repairs the partition as a whole, and reports what it then meets.
+      // The command then repairs the partition without a plan, and reports the error if it occurs
+      // again.
       return undefined
     } finally {
       cached.close()
@@ -147,7 +171,8 @@ function planPartition<O extends RepairOptions>(
   })
   const [plan] = plans
   if (plan?.isSideOnly() !== true) return undefined
-  // A recovery point in the partition's own checkpoint would have to follow the other files.
+  // A recovery point in the partition's own checkpoint must be written after the other files, which
+  // a plan cannot express.
   if (plan.changes.some(({ path }) => basename(path) === OWN_CHECKPOINT_NAME)) return undefined
   const writes = !dryRun && plan.changes.length > 0
   const result =
@@ -161,7 +186,10 @@ function planPartition<O extends RepairOptions>(
   }
 }
 
-/** Only the engine knows the order in which a writer's lock and the files of a compaction must go. */
+/**
+ * Whether the directory has segments, and no leftover lock or compaction files. Only the engine
+ * knows the order in which those must be removed.
+ */
 function hasPlainFiles(fs: FileSystem, dir: string): boolean {
   if (fs.stat(dir)?.isDirectory !== true) return false
   const isLeftOver = (name: string): boolean =>
@@ -196,7 +224,8 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
     return { path, bytes, inPlaceFrom: isRepeatedAfterCrash ? inPlaceFrom(fs, change) : undefined }
   }
   const changed = new Set(changes.map(({ path }) => path))
-  // Writing a draft removes the one that an interrupted writer has left.
+  // A leftover `.tmp` file needs no change of its own, because writing the file under that
+  // temporary name replaces it.
   const isOldDraft = ({ path }: FileChange): boolean =>
     path.endsWith(TMP_SUFFIX) && changed.has(path.slice(0, -TMP_SUFFIX.length))
   const files = changes.filter((change) => !isOldDraft(change)).map(fileOf)
@@ -207,14 +236,17 @@ function sideWriteOf(fs: FileSystem, dir: string, plan: RepairPlan): SideWrite {
       files,
       flushed: flushed.filter((path) => dirname(path) === dir && !changed.has(path)),
     },
-    // New files take nothing away.
+    // New files take nothing away, so they alone need no backup.
     backup: changes.some(({ sizeBefore }) => sizeBefore !== undefined) ? backup : undefined,
     fingerprint: planned,
     rootState,
   }
 }
 
-/** Undefined for a file that needs a draft. */
+/**
+ * Returns the byte position from which a file can be overwritten in place, or `new` for a new file.
+ * Returns undefined if it must be written under a temporary name and renamed.
+ */
 function inPlaceFrom(
   fs: FileSystem,
   { path, sizeBefore, keptBytes, inPlace }: FileChange,

@@ -1,6 +1,7 @@
 /**
- * The backup of an interrupted repair can have hard links to indexes that are still in use, and a
- * later recovery rebuilds those in place. That must not keep its segments from being restored.
+ * Lets the `restore` command use a backup whose indexes have changed. The backup of an interrupted
+ * repair can have hard links to indexes that are still in use, and a later recovery rebuilds those
+ * in place. That must not prevent its segments from being restored.
  */
 import { join } from 'node:path'
 import { type Backup, isUnfinished } from '../../sources/locate/backup-manifests.ts'
@@ -15,9 +16,10 @@ import {
 const INDEX = /\.(time|txn)?index$/
 
 /**
- * The manifest without the indexes that have changed in the backup. One that the partition has in
- * its former size stays as it is. Any other is removed with the offset index of its segment,
- * because a broker then rebuilds all three.
+ * Returns the manifest without the indexes that have changed in the backup. If the partition has
+ * such an index at its original size, it stays as it is. Otherwise it is removed together with the
+ * offset index of its segment, because a broker then rebuilds all three. `lacksIndexes` says
+ * whether any are removed.
  */
 export function withoutSpoiledIndexes(
   fs: FileSystem,

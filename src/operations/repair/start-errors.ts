@@ -1,3 +1,7 @@
+/**
+ * Checks, after the `recover` command has repaired the partitions of a log directory, whether a
+ * broker could start on it.
+ */
 import { basename } from 'node:path'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -9,7 +13,10 @@ import { startProblems } from '../verify/run.ts'
 import type { OneOrList } from './each.ts'
 import type { RepairResult } from './result.ts'
 
-/** What still keeps a broker from starting on the log directories that are named as a whole, or from serving their partitions. */
+/**
+ * Yields the problems that still keep a broker from starting on a log directory, or from serving
+ * its partitions. Only the log directories that the user named as a whole are checked.
+ */
 export function* startErrors(
   { fs, paths, named, topic }: Source,
   results: OneOrList<RepairResult>,
@@ -30,7 +37,10 @@ export function* startErrors(
   }
 }
 
-/** What was just cut from the metadata log still has settings of the topics. */
+/**
+ * Returns the advice to restore the backup of the metadata log, if the recovery has just truncated
+ * it. The removed records still hold the configs of the topics.
+ */
 function settingsHint(results: readonly (RepairResult | PartitionError)[]): string {
   const metadata = results.find(({ partition }) => basename(partition) === METADATA_FOLDER)
   if (metadata === undefined || !('backup' in metadata) || metadata.backup === null) return ''

@@ -1,3 +1,8 @@
+/**
+ * Rolls back unfinished work for the `recover` command. A command that must write all its records
+ * or none keeps a journal until it has finished (storage/opening/unfinished.ts), and leaves it
+ * behind if it is killed.
+ */
 import { join, resolve } from 'node:path'
 import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
 import { follow } from '../../sources/locate/resolve-path.ts'
@@ -5,8 +10,9 @@ import { holdsSegments, isFolder, nameOfWork, takeBackAll } from '../../storage/
 import type { RepairOptions } from './run.ts'
 
 /**
- * Removes what killed commands have written at a path. The logs that stay need recovery, as after any kill.
- * @returns false if no log is left there
+ * Removes what killed commands have written at a path, as their journals describe it. The logs that
+ * remain need recovery, as after any kill.
+ * @returns false if no log is left at the path
  */
 export function takeBackAt(
   path: string,
@@ -21,7 +27,7 @@ export function takeBackAt(
     if (work.kind === 'copy') keepRegistered(fs, work.dir, Object.keys(work.partitions))
     onNote(`${nameOfWork(work)} in ${path} was taken back`)
   }
-  // The repair says what is wrong with any other path.
+  // The path is not a directory, which the recovery that follows will report.
   if (taken.length === 0 && !wasFolder) return true
   if (taken.length === 0) onNote(`nothing in ${path} is unfinished`)
   if (!isFolder(fs, dir)) return false

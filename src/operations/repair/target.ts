@@ -1,3 +1,7 @@
+/**
+ * Turns the paths that the user gave to a repair command into the partition directories to repair,
+ * and refuses paths that cannot be repaired.
+ */
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -19,17 +23,20 @@ import {
 } from '../../sources/locate/resolve-path.ts'
 
 /**
- * The partition directories that a source names: themselves, or all in a log directory but those that a broker is about to remove. One that
- * has lost its logs but has other files of a partition is among them: a broker creates an empty log there.
+ * Returns the partition directories of a source: those that were named, and all in a named log
+ * directory except those with the suffix `-delete`. A directory that has lost its segments but has
+ * other files of a partition is included, because a broker creates an empty log there.
  *
- * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
- * @param lost directories that are gone, which come first
+ * Throws InvalidArgumentError for a file, and NotAPartitionError for a path that is neither a
+ * partition nor a log directory.
+ * @param lost the partition directories that are gone, which come first in the result
  */
 export function repairTargets(
   { fs, paths, chosen, clusters }: Source,
   lost: readonly PartitionPath[] = [],
 ): readonly PartitionPath[] {
-  // A parent may also hold backups, so a repair changes only the log directories that are named.
+  // A directory above several log directories may also hold backups, so a repair changes only log
+  // directories that are named themselves. Resolving such a parent as a single path throws.
   if (clusters.length > 0) for (const path of paths) if (fs.exists(path)) resolvePath(path, fs)
   const dirs = new Set(lost.map(({ dir }) => dir))
   const present = chosen
@@ -44,7 +51,10 @@ export function repairTargets(
   return [...lost, ...present.filter(({ dir }) => !dirs.has(dir))]
 }
 
-/** Exactly one partition directory. Throws InvalidArgumentError for a log directory, and as {@link repairTargets}. */
+/**
+ * Resolves a path that must be exactly one partition directory. Throws InvalidArgumentError for a
+ * log directory, and otherwise as {@link repairTargets} does.
+ */
 export function repairTarget(path: string, fs: FileSystem = diskFileSystem): PartitionPath {
   const found = resolvePath(path, fs)
   if (found.kind !== 'data-root') return partitionOf(found)
@@ -58,9 +68,11 @@ export function repairTarget(path: string, fs: FileSystem = diskFileSystem): Par
 }
 
 /**
- * The named partition directories, and those of the chosen topics in the named log directories, each once.
+ * Returns the named partition directories, and those of the chosen topics in the named log
+ * directories, each once.
  *
- * Throws InvalidArgumentError for a log directory without a topic, and as {@link repairTargets}.
+ * Throws InvalidArgumentError if a log directory is named without a topic, and otherwise as
+ * {@link repairTargets} does.
  */
 export function topicTargets(source: Source): readonly PartitionPath[] {
   const root = source.named.find(({ kind }) => kind === 'data-root')
@@ -74,8 +86,8 @@ export function topicTargets(source: Source): readonly PartitionPath[] {
 }
 
 /**
- * Throws PartitionLockedError if a broker runs in a log directory of the partitions, once and before anything is done, instead
- * of once for each of them.
+ * Throws PartitionLockedError if a broker is running in the log directory of any of the partitions.
+ * This reports the problem once and before anything is done, instead of for each partition.
  */
 export function refuseRunningBrokers(
   targets: readonly RepairTarget[],
@@ -101,7 +113,10 @@ function partitionOf(found: PartitionPath | FilePath): PartitionPath {
   })
 }
 
-/** Whether a directory has any file of a partition. */
+/**
+ * Whether a directory can be repaired, because it has a segment, or is named like a partition and
+ * has any other file of one.
+ */
 export function canRepair({ fs, dir, hasLog, partition }: PartitionPath): boolean {
   return (
     hasLog ||

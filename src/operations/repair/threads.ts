@@ -1,3 +1,7 @@
+/**
+ * Speeds up `recover` and `reindex` on a large partition, by computing the checksums of its batches
+ * in worker threads.
+ */
 import { join } from 'node:path'
 import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import { WorkAhead } from '../../base/platform/work-ahead.ts'
@@ -22,17 +26,20 @@ import {
 } from '../../sources/parallel/chunks.ts'
 
 export interface RepairThreadsOptions {
-  /** That of the repair. The workers read the disk, which is below it. */
+  /** The file system of the repair. The workers do not use it, and read the disk directly. */
   readonly fs: FileSystem
-  /** By default as many as the cores and the memory allow. */
+  /** The number of threads. By default it is as many as the cores and the memory allow. */
   readonly threads: number | undefined
-  /** Offsets below it are skipped in a segment that has its index; 0 checks all. */
+  /**
+   * The recovery point. Segments below it are skipped if they have an offset index, so 0 checks
+   * all.
+   */
   readonly recoveryPoint: bigint
-  /** No log is taken to have its index. */
+  /** Whether to treat every segment as if it had no index, as `reindex` does. */
   readonly withoutIndexes: boolean
-  /** From this many bytes on; for tests. */
+  /** The number of bytes to check from which on threads are used. Only tests set it. */
   readonly threadsFromBytes?: number | undefined
-  /** Size of the chunks; for tests. */
+  /** The size of the chunks that the workers take. Only tests set it. */
   readonly chunkBytes?: number | undefined
 }
 
@@ -44,8 +51,10 @@ interface PlannedLog {
 }
 
 /**
- * Threads that compute the checksums of a partition on the disk ahead of its recovery, which is one synchronous walk.
- * What they know of a batch is true of the bytes at its place, so that recovery decides as it does without them. Close it.
+ * Threads that compute the checksums of a partition on the disk ahead of its recovery, which is one
+ * synchronous walk. Recovery gets their results through `verifiedLogs`. A result only states a fact
+ * about the bytes at a position, so recovery decides exactly as it would without the threads. The
+ * owner must call `close`.
  */
 export class RepairThreads {
   readonly verifiedLogs: VerifiedLogs
@@ -55,7 +64,8 @@ export class RepairThreads {
 
   private constructor(logs: readonly PlannedLog[], workerCount: number, chunkBytes: number) {
     this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
-    // Segments without an index are recovered while they are loaded, the others after that.
+    // The workers follow the order of the loader, which recovers the segments without an index
+    // while it loads them, and the others after that.
     this.#logs = logs.toSorted((a, b) => Number(a.hasIndex) - Number(b.hasIndex))
     if (workerCount === 0) return
     const plan = planChunks(this.#logs, { deep: false, chunkBytes })
@@ -64,10 +74,13 @@ export class RepairThreads {
     this.#workers.end()
   }
 
-  /** Without threads if they would not pay. */
+  /**
+   * Starts the threads for a partition. None is started if the partition is too small to benefit.
+   */
   static start(dir: string, options: RepairThreadsOptions): RepairThreads {
     const { chunkBytes = CHUNK_BYTES } = options
-    // The workers would read files that a writer has replaced since a dry run has held them.
+    // In a dry run beside a writer, the workers could read files that the writer has replaced since
+    // the dry run opened them.
     const isAlone = options.threads === 1 || isDryRunBesideWriter(options.fs, dir)
     const logs = isAlone ? [] : logsToWalk(dir, options)
     const threads = areLarge(logs, options) ? allowedThreads('repair', options.threads) : 1
@@ -97,7 +110,10 @@ function areLarge(
   return logs.reduce((sum, { size }) => sum + size, 0) >= threadsFromBytes
 }
 
-/** The logs that recovery walks, by base offset; none if an interrupted compaction will replace some. */
+/**
+ * Returns the segments that recovery will read, in offset order. The list is empty if an
+ * interrupted compaction will replace some of them.
+ */
 function logsToWalk(
   dir: string,
   options: Omit<RepairThreadsOptions, 'threads'>,
@@ -120,7 +136,10 @@ function logsToWalk(
     .filter(({ baseOffset, hasIndex }) => !hasIndex || baseOffset >= first)
 }
 
-/** Older formats are left to the walk, which checks more than their checksums. */
+/**
+ * Returns the header only if it is a complete v2 header. Older formats are left to the walk, which
+ * checks more than their checksums.
+ */
 function ifWholeHeader(header: Buffer | undefined): Buffer | undefined {
   if (header?.[MAGIC_POSITION] !== MAGIC_VALUE_V2) return undefined
   return header.length >= RECORD_BATCH_OVERHEAD ? header : undefined

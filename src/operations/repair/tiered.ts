@@ -1,3 +1,7 @@
+/**
+ * Finds out whether the partition that a command repairs has tiered storage. Such a log may start
+ * below its first local segment, and some repairs would do harm to its remote segments.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   isTiered,
@@ -22,7 +26,11 @@ interface Options {
   readonly config: ConfigProperties
 }
 
-/** The two starts of a tiered partition. `--config remote.storage.enable=false` overrules checkpoints, but not the metadata log. */
+/**
+ * Returns the log start offset and the local log start offset of a tiered partition, or undefined
+ * if it is not tiered. `--config remote.storage.enable=false` overrules a guess from the
+ * checkpoints, but not the metadata log.
+ */
 export function targetTiering(target: RepairTarget, options: Options): Tiering | undefined {
   const { fs } = options
   const found = tieringOf(target.node ?? nodeAround(fs, target.dir), target.dir)
@@ -38,7 +46,7 @@ export function opensAsTiered({ dir, node }: RepairTarget, { fs, config }: Optio
 
 /**
  * Throws InvalidArgumentError for a partition with tiered storage.
- * @param why what the command would do to it, as a sentence
+ * @param why the harm that the command would do to it, as a clause for the message
  */
 export function refuseTiered(target: RepairTarget, options: Options, why: string): void {
   const tiering = targetTiering(target, options)
@@ -55,11 +63,15 @@ export function refuseTiered(target: RepairTarget, options: Options, why: string
   )
 }
 
-/** A partition that was copied without its log directory has no checkpoint, so only `--config` can say that it is tiered. */
+/**
+ * Whether the configs enable tiered storage. A partition that was copied without its log directory
+ * has no checkpoint, so only `--config` can say that it is tiered.
+ */
 function isDeclaredTiered({ config }: Options): boolean {
   return isTiered(new Map(Object.entries(config)))
 }
 
+/** Drops a mere guess that the partition is tiered if the configs say that it is not. */
 function unlessDenied(tiering: Tiering | undefined, { config }: Options): Tiering | undefined {
   const isDenied = config[ENABLE]?.trim().toLowerCase() === 'false'
   return isDenied && tiering?.isCertain === false ? undefined : tiering

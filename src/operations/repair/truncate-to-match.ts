@@ -1,3 +1,8 @@
+/**
+ * The work of `truncate --to-match`, which truncates a follower's log where it diverges from its
+ * leader's. This file finds the leader's copy and the offset, and operations/repair/truncate.ts
+ * then truncates the log.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile, isSameFile } from '../../base/platform/file-identity.ts'
 import { repairCommand } from '../../sources/hints.ts'
@@ -16,10 +21,12 @@ import type { RepairOptions } from './run.ts'
 import { truncatePartition } from './truncate.ts'
 
 /**
- * The leader's copy of a partition: the one that is named, or the one in a log directory, or the
- * best one of a cluster. Throws InvalidArgumentError if there is none but the follower itself.
+ * Finds the leader's copy of a partition in `source`. It is the named partition directory, the
+ * matching one in a log directory, or the best replica in a cluster. Throws InvalidArgumentError if
+ * there is no single such copy, or if it is the follower itself.
  *
- * @param source has chosen the follower's topic and partition, if its name tells them
+ * @param source the paths of `--to-match`, already limited to the follower's topic and partition if
+ * its directory name gives them
  */
 export function findLeader(follower: PartitionPath, source: Source): PartitionPath {
   const [named] = source.named
@@ -40,7 +47,11 @@ export function findLeader(follower: PartitionPath, source: Source): PartitionPa
   throw new InvalidArgumentError(`${follower.shown} is ${is}`, { file: follower.shown, hint })
 }
 
-/** A renamed follower is known by its topic id, if that topic has one partition there. */
+/**
+ * Returns the partitions of the source that may be the leader's copy. If the follower's directory
+ * was renamed, they are found by its topic id, which identifies one only if that topic has a single
+ * partition there.
+ */
 function copiesIn(source: Source, { fs, dir }: PartitionPath): readonly PartitionPath[] {
   if (source.topic !== undefined) return source.logs().map(({ partition }) => partition)
   const all = source.best().flatMap(partitionsAt)
@@ -53,8 +64,8 @@ function copiesIn(source: Source, { fs, dir }: PartitionPath): readonly Partitio
 /**
  * Removes what a follower would remove before it fetches from its leader.
  *
- * Throws as {@link matchLeader} does, and InvalidArgumentError if the leader may only be behind
- * the follower, unless the loss is accepted.
+ * Throws as {@link matchLeader} does. Unless the loss is accepted, it also throws
+ * InvalidArgumentError if the leader may merely be behind the follower.
  */
 export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOptions): RepairResult {
   const { follower, leader } = replicas
@@ -80,6 +91,7 @@ export function truncateToMatch(replicas: FollowerAndLeader, options: RepairOpti
   return truncatePartition(follower, goal, options)
 }
 
+/** Returns the sentences that explain the comparison with the leader in the result. */
 function notesOn({ offset, reason, laterStart }: LeaderMatch, leader: string): string[] {
   const notes: string[] = []
   if (offset === undefined) {

@@ -1,3 +1,10 @@
+/**
+ * The work of the `truncate` command, which removes the end of a log or moves its start.
+ * `truncatePartition` hands one function to `runRepair` (operations/repair/run.ts), which runs it
+ * twice: in memory, to show the plan and make the backup, and then on the disk. `Log.truncateTo`
+ * and `Log.deleteRecords` change the segments, and this file keeps the checkpoints and snapshots
+ * consistent with them.
+ */
 import { basename, join } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
@@ -27,31 +34,41 @@ import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 import { removeLaterSnapshots } from './metadata-snapshots.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
-/** The point at which a log is to be cut. */
+/** The point at which a log is to be truncated. */
 export type TruncateGoal =
-  /** Everything from this offset on is removed. */
+  /** `--to-offset`: the records from this offset on are removed. */
   | { readonly kind: 'to-offset'; readonly offset: bigint }
-  /** Everything written after this leader epoch is removed. */
+  /** `--to-epoch`: the records that were written after this leader epoch are removed. */
   | { readonly kind: 'to-epoch'; readonly epoch: number }
-  /** A comparison with the leader has found this offset, or none if nothing has diverged. */
+  /**
+   * `--to-match`: the records from `offset` on are removed, because they diverge from the leader.
+   * `offset` is undefined if nothing has diverged.
+   */
   | {
       readonly kind: 'to-match'
       readonly offset: bigint | undefined
-      /** What it has found, for the result. */
+      /** Sentences about the comparison with the leader, for the result. */
       readonly notes: readonly string[]
-      /** The fingerprint of the partition before the comparison. */
+      /**
+       * The fingerprint of the partition (the names, sizes and times of its files) before the
+       * comparison. The truncation is refused if it has changed since.
+       */
       readonly planned: string
     }
-  /** The log begins at this offset. */
+  /** `--before-offset`: the records below this offset are deleted, and the log starts there. */
   | { readonly kind: 'before-offset'; readonly offset: bigint }
 
-/** Only the log start may remove segments here: what is old or too much is the business of retention. */
+/**
+ * The configs that switch retention off while the log start is moved. Only segments below the new
+ * start may be removed then, and not those that are too old or exceed the size limit.
+ */
 export const NO_RETENTION: ConfigProperties = { 'retention.ms': '-1', 'retention.bytes': '-1' }
 
 /**
- * Cuts the end of a partition or moves its start, as Kafka's truncateTo and deleteRecords do, and closes it.
+ * Removes the end of a partition or moves its start, as Kafka's truncateTo and deleteRecords do,
+ * and closes the log.
  *
- * Throws OffsetOutOfRangeError for an epoch that is not known, and for a start above the high watermark.
+ * Throws OffsetOutOfRangeError for an unknown epoch, and for a start above the high watermark.
  */
 export function truncatePartition(
   target: RepairTarget,
@@ -59,7 +76,8 @@ export function truncatePartition(
   options: RepairOptions,
 ): RepairResult {
   const tiering = targetTiering(target, options)
-  // They are read first, because opening the log drops the epoch of a leader that wrote nothing.
+  // The epochs are read first, because opening the log drops the epoch of a leader that wrote
+  // nothing.
   const epochs = knownEpochs(options.fs, target.dir)
   const named = goal.kind === 'to-epoch' ? undefined : goal.offset
   const truncate = ({ fs, permit }: Permitted): RepairOutcome => {
@@ -69,7 +87,8 @@ export function truncatePartition(
       const { log } = writer
       const { loadFindings: loaded, logStartOffset: logStartOffsetBefore, logEndOffset } = log
       const highWatermark = readRootState(fs, log.dir)?.highWatermark
-      // Snapshots go first, because a crash must not leave one beyond the log end.
+      // The KRaft snapshots of a metadata log go first, because a crash must not leave one beyond
+      // the log end.
       const removed = removeLaterSnapshots(fs, target, ({ offset, epoch }) =>
         goal.kind === 'to-epoch'
           ? epoch > goal.epoch
@@ -81,6 +100,8 @@ export function truncatePartition(
       const notes = movesStart
         ? moveStart(fs, log, target, offset, writer.root)
         : cutEnd(log, target, offset, tiering, idleNotes(goal, logEndOffset))
+      // If the user asked to keep an epoch without records, which opening the log has dropped, it
+      // is put back.
       const last = epochs.at(-1)
       if (
         goal.kind === 'to-epoch' &&
@@ -97,6 +118,8 @@ export function truncatePartition(
       if (writer.root !== undefined)
         adjustCheckpoints(fs, writer.root, log, { isTiered: tiering !== undefined, highWatermark })
       writer.offsets.lowerCleanerOffset()
+      // The next two values show which losses the user has asked for, so that they need no further
+      // consent.
       const firstRemoved = named ?? endOfNamed(log, logEndOffset)
       const isWanted = !movesStart && isBelow(named, log, logEndOffset)
       return {
@@ -121,7 +144,7 @@ export function truncatePartition(
   )
 }
 
-/** What the result says if the log ends at its goal already. */
+/** Returns the messages for the result if the log already ends at or before the goal. */
 function idleNotes(goal: TruncateGoal, endOffset: bigint): readonly string[] {
   if (goal.kind === 'to-match') return []
   const note = nothingToTruncate(endOffset)
@@ -135,18 +158,30 @@ function nothingToTruncate(endOffset: bigint): string {
   return `the log ends at ${endOffset}, so there is nothing to truncate`
 }
 
-/** An epoch names no offset if the log ends in it, because it may have gone on in what is lost. */
+/**
+ * Returns the first offset that `--to-epoch` asked to remove, given the truncated log and its end
+ * after recovery. If the log ends within the epoch, no offset was asked for and the result is the
+ * largest int64, because the epoch may have continued in lost records.
+ */
 function endOfNamed(log: Log, recoveredEnd: bigint): bigint {
   return log.logEndOffset < recoveredEnd ? log.logEndOffset : MAX_INT64
 }
 
-/** Whether everything that recovery has removed would have been cut as well. */
+/**
+ * Whether the truncation would also have removed everything that recovery removed when the log was
+ * opened. `requestedOffset` is undefined for `--to-epoch`.
+ */
 function isBelow(named: bigint | undefined, log: Log, recoveredEnd: bigint): boolean {
-  // An epoch may extend beyond the damage, unless a later one begins before it.
+  // An epoch may extend beyond the damage, unless a later one begins before it, in which case the
+  // truncation has shortened the log.
   return named === undefined ? log.logEndOffset < recoveredEnd : named <= recoveredEnd
 }
 
-/** @param ifIdle the messages if the log ends at the offset or before it */
+/**
+ * Removes the records from `offset` on from an open log, and returns findings if the log then ends
+ * elsewhere. Throws OffsetOutOfRangeError if the offset is in remote storage.
+ * @param ifIdle the messages to return if the log already ends at or before the offset
+ */
 export function cutEnd(
   log: Log,
   target: RepairTarget,
@@ -173,17 +208,19 @@ export function cutEnd(
   const next = segment?.translateOffsetAsKafka(offset)
   const batchEnd = segment === undefined ? offset : endBelow(segment, offset)
   const start = lowest(offset, log.logStartOffset)
-  // All that would be left was deleted before. A broker removes a log that ends before its start, and a kill must not
-  // leave one.
+  // The log is emptied if all records that would remain were deleted before. A broker removes a log
+  // that ends before its start, so a kill must not leave one.
   if (batchEnd < start || losesOwnStart(log, start, offset)) {
     log.truncateFullyAndStartAt(start)
     return []
   }
-  // A snapshot at an offset that no batch reaches would look like a lost end after a kill.
+  // The log is truncated at the end of a batch, because after a kill a producer snapshot at an
+  // offset that no batch reaches would look like a lost log end.
   log.truncateTo(batchEnd)
   const kept = log.segments.at(-1)?.readNextOffset() ?? offset
   if (kept >= offset) return []
-  // Kafka's truncateTo ends the log at the offset it was given, until the next start finds this one.
+  // Kafka's truncateTo would report the requested offset as the log end, until the next start finds
+  // the real one. The second call sets the real end at once.
   log.truncateTo(kept)
   const why =
     next !== undefined && next.baseOffset < offset
@@ -198,8 +235,9 @@ export function cutEnd(
 }
 
 /**
- * Whether a truncation leaves no batch that confirms the start of a log outside a log directory. Its deleted records
- * would be back.
+ * Whether the truncation removes the batch that confirms the stored start of a log outside a log
+ * directory. That start would then be ignored, and the deleted records before it would be readable
+ * again.
  */
 function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
   const { fs, dir, segments } = log
@@ -208,7 +246,9 @@ function losesOwnStart(log: Log, start: bigint, offset: bigint): boolean {
   return batch !== undefined && batch.lastOffset >= offset
 }
 
-/** What a broker makes of the remote segments after a truncation. */
+/**
+ * Returns a finding that says what the truncation of a tiered log means for its remote segments.
+ */
 function remoteConsequences(
   { shown: file }: RepairTarget,
   { logStartOffset, logEndOffset }: Log,
@@ -223,7 +263,12 @@ function remoteConsequences(
   return logEndOffset < endBefore ? [{ file, message }] : []
 }
 
-/** @param checkpointed the epochs before the log was opened */
+/**
+ * Returns the offset at which a leader epoch ends. Throws OffsetOutOfRangeError if the epoch is
+ * later than all known ones.
+ * @param checkpointed the epochs in the checkpoint before the log was opened, which may include a
+ * last one without records
+ */
 export function endOfEpoch(log: Log, checkpointed: readonly EpochEntry[], epoch: number): bigint {
   const { entries: used, latestEpoch: latestUsed = -1 } = log.leaderEpochs
   const entries = [...used, ...checkpointed.filter((entry) => entry.epoch > latestUsed)]
@@ -246,6 +291,10 @@ export function endOfEpoch(log: Log, checkpointed: readonly EpochEntry[], epoch:
   )
 }
 
+/**
+ * Moves the log start to `offset`, and returns a finding if it stays or ends up elsewhere. `logDir`
+ * is undefined for a partition outside a log directory.
+ */
 function moveStart(
   fs: FileSystem,
   log: Log,
@@ -261,7 +310,8 @@ function moveStart(
     return [{ file: target.shown, message: `the log already starts at ${log.logStartOffset}` }]
   }
   if (offset > log.logEndOffset) log.deleteRecords(offset) // which refuses it
-  // Without a log directory, and for the metadata log, a log start inside a segment is not stored anywhere.
+  // Outside a log directory, and for the metadata log, a log start inside a segment is not stored
+  // anywhere. Only whole segments are deleted there.
   const bases = log.segments.map(({ baseOffset }) => baseOffset)
   const start = bases.findLast((base) => base <= offset) ?? log.logStartOffset
   log.deleteRecords(start)
@@ -276,8 +326,9 @@ function moveStart(
 }
 
 /**
- * The checkpoints of the log directory must not contradict what is left of the partition.
- * `highWatermark` is the one from before the truncation, which may have lowered it too far.
+ * Updates the log start offset and the high watermark in the checkpoints of the log directory, so
+ * that they do not contradict what is left of the partition. `highWatermark` is the value from
+ * before the truncation, which may have lowered it too far.
  */
 function adjustCheckpoints(
   fs: FileSystem,
@@ -291,7 +342,8 @@ function adjustCheckpoints(
   if (!isCheckpointedFolder(basename(log.dir))) return
   const name = checkpointedName(basename(log.dir))
   const first = log.segments.at(0)?.baseOffset ?? 0n
-  // Like a broker: an entry only if the log is tiered or starts above its first file's name. One above the log end would make a broker delete the log.
+  // As in a broker, a log has an entry only if it is tiered or starts above the base offset of its
+  // first segment. An old entry above the log end would make a broker delete the log.
   updateCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name, () =>
     isTiered || log.logStartOffset > first ? log.logStartOffset : undefined,
   )

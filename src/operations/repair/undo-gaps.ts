@@ -1,3 +1,4 @@
+/** Warns the user of the `restore` command if undoing a repair leaves a gap in the log. */
 import { join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import {
@@ -12,8 +13,10 @@ import type { RepairResult, RepairTarget } from './result.ts'
 import { endOfBatches } from './end-of-batches.ts'
 
 /**
- * The gaps that a backup leaves when it is restored, because retention has since deleted the segments that followed its own.
- * @param logStartOffset the checkpointed one afterwards, below which a gap is none
+ * Returns a finding for each gap that restoring a backup leaves, because retention has since
+ * deleted the segments that followed those of the backup.
+ * @param logStartOffset the checkpointed log start offset after the restore. A gap below it does
+ * not count.
  */
 export function undoGaps(
   fs: FileSystem,
@@ -35,7 +38,8 @@ export function undoGaps(
         : endOfBatches(fs, join(backupDir, kept))
     const from = highest(logStartOffset, end ?? to)
     if (from >= to) return []
-    // An older backup does not tell this gap from one that was there before.
+    // A backup of an earlier release does not list the segments that followed, so this gap may have
+    // been there before.
     const cause =
       followers === undefined ? 'if a later command deleted them,' : 'a later command deleted them;'
     const message = `${offsetsAre(from, to - 1n, 'missing')} after the restored segments: ${cause} restore its backup too, or run it again`

@@ -1,4 +1,7 @@
-/** Backups are restored in reverse order. An older one may go first only if no later repair builds on it. */
+/**
+ * Decides in which order the `restore` command may undo the repairs of a partition. Backups are
+ * normally restored newest first. An older one may go first only if no later repair builds on it.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import {
   type BackupManifest,
@@ -12,9 +15,9 @@ import { type Backup, isUnfinished } from '../../sources/locate/backup-manifests
 import { writtenSince } from './written-since.ts'
 
 /**
- * The later backup that has to be restored before this one; undefined if there is none.
- * @param later the newest first
- * @param isIncomplete restoring this one now would not give all of its records back
+ * Returns the later backup that must be restored before `backup`, or undefined if there is none.
+ * @param later the backups of later repairs, newest first
+ * @param isIncomplete whether restoring `backup` now would fail to bring all its records back
  */
 export function findFirstToUndo(
   fs: FileSystem,
@@ -31,7 +34,10 @@ export function findFirstToUndo(
   return later.some(isInTheWay) ? first : undefined
 }
 
-/** The later backups of other segments, which expect the log end that a repair has made. */
+/**
+ * Returns the later backups that concern other segments than the repair `backup`, but record the
+ * log end that this repair left. They must be updated when it is undone.
+ */
 export function expectingEndOf(
   fs: FileSystem,
   own: BackupManifest,
@@ -44,7 +50,10 @@ function expectsEnd({ after }: BackupManifest, { files }: BackupManifest): boole
   return files.some(({ file }) => file.endsWith(LOG_SUFFIX) && file >= (after?.file ?? ''))
 }
 
-/** Whether both have changed the same part, or the later backup cannot be given another log end. */
+/**
+ * Whether a later repair depends on an earlier one, because both changed the same part of the
+ * partition, or because the later backup cannot be updated to another log end.
+ */
 function buildsOn(fs: FileSystem, later: Backup, earlier: BackupManifest): boolean {
   const { backupDir, manifest } = later
   const parts = new Set(partsOf(earlier))
@@ -52,19 +61,26 @@ function buildsOn(fs: FileSystem, later: Backup, earlier: BackupManifest): boole
     const isSameEnd =
       manifest.after !== undefined && isDeepStrictEqual(manifest.after, earlier.after)
     if (!isSameEnd || isUnfinished(fs, backupDir)) return true
-    // One repair has removed the last leader epochs, and the other only the first.
+    // The leader epochs are no conflict if the earlier repair removed the last ones, and the later
+    // repair only the first.
     if (movesOnlyStart(manifest) && [manifest, earlier].every(keptEpochsOf))
       parts.delete(LEADER_EPOCH_CHECKPOINT_NAME)
   }
   return partsOf(manifest).some((part) => parts.has(part))
 }
 
-/** Asked of a repair that has left the log end as it was. */
+/**
+ * Whether a repair only moved the log start. The caller must already know that it left the log end
+ * unchanged.
+ */
 function movesOnlyStart({ command, logStartOffset }: BackupManifest): boolean {
   return logStartOffset !== undefined && (command === 'retain' || command === 'truncate')
 }
 
-/** The name under which a backup has the whole `leader-epoch-checkpoint`. */
+/**
+ * Returns the name under which a backup holds the whole `leader-epoch-checkpoint`, or undefined if
+ * it does not.
+ */
 export function keptEpochsOf({ files }: BackupManifest): string | undefined {
   return (
     files.find(({ file, from }) => file === LEADER_EPOCH_CHECKPOINT_NAME && from === 0)?.kept ??
@@ -81,14 +97,18 @@ function mayFollow(
   if (later.command !== manifest.command) return false
   // The later command has repeated one that was interrupted.
   if (isUnfinished(fs, backupDir)) return true
-  // Scripts undo retentions outside a log directory in any order. The gap that this leaves closes with the later backup.
+  // Scripts may undo the retention passes of a partition outside a log directory in any order. The
+  // gap that this leaves closes when the later backup is restored.
   return [manifest, later].every(
     ({ command, checkpoints = {} }) =>
       command === 'retain' && Object.keys(checkpoints).length === 0,
   )
 }
 
-/** What a repair has changed. A segment and its indexes are one part, because they must fit each other. */
+/**
+ * Returns the parts of a partition that a repair has changed. A segment and its indexes are one
+ * part, identified by the base offset, because they must match each other.
+ */
 function partsOf({ files, checkpoints = {} }: BackupManifest): (string | bigint)[] {
   return [
     ...files.map(({ file }) =>

@@ -1,3 +1,8 @@
+/**
+ * The work of the `restore` command for the backup of a repair: it undoes the repair, by putting
+ * back the files that the backup has saved. A backup is a directory with a manifest, which lists
+ * each changed file with its previous size and the saved byte ranges.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { InvalidInputError, KafkatsError, StorageIoError } from '../../base/errors.ts'
@@ -62,22 +67,29 @@ import { withoutSpoiledIndexes } from './spoiled-indexes.ts'
 import { expectingEndOf, findFirstToUndo } from './undo-order.ts'
 import { writtenSince } from './written-since.ts'
 
+/** The error codes that mean that a directory is read-only or its disk is full. */
 const CANNOT_CREATE = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT']
 
-/** A file of the partition, and what the backup keeps of it. */
+/**
+ * A file of the partition, and the parts of it that the backup has saved. `sizeBefore` is null if
+ * the repair created the file.
+ */
 interface KeptFile {
   readonly name: string
   readonly sizeBefore: number | null
-  /** Rising; together they reach to the end of the file as it was. */
+  /**
+   * The saved byte ranges in file order. Together they reach to the end of the file as it was
+   * before the repair.
+   */
   readonly pieces: readonly BackupEntry[]
 }
 
 /**
- * Puts back what a command took away: every file gets the bytes that it had before, and the backup, which is empty then, is
- * removed unless the log start hides its records. Everything is checked before the first change.
+ * Undoes a repair: every file gets the bytes that it had before. The backup is then removed, unless
+ * the log start offset hides its records. Everything is checked before the first change.
  *
- * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError if something was written
- * to the partition since, or a later repair has to be undone first.
+ * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError
+ * if the partition was written to since, or a later repair must be undone first.
  */
 export function restoreBackup(typed: string, options: RepairOptions): RepairResult {
   const path = inStoredCase(typed)
@@ -127,7 +139,8 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
       inRoot(fs, root, options, () => {
         if (wasInterrupted) settleRenames(fs, dir, manifest)
         else markIfWritable(fs, backupDir)
-        // A backup that stays must not share its files with the log.
+        // Files are put back as hard links only if the backup will be removed, because a backup
+        // that stays must not share its files with the log.
         const mayLink = !isHidden && isUnfinished(fs, backupDir)
         keepingOwnStart(fs, dir, () => {
           for (const file of files)
@@ -146,7 +159,8 @@ export function restoreBackup(typed: string, options: RepairOptions): RepairResu
         removeBackupPointer(fs, dir, backupDir)
       }
     } finally {
-      // The interrupted command may have left indexes half written. Its lock makes the next opening rebuild them.
+      // The interrupted command may have left indexes half written. Its lock file stays, so that
+      // the next opening rebuilds them.
       if (wasInterrupted && lock.tookOver) lock.abandon()
       else lock.release()
     }
@@ -197,7 +211,10 @@ function hiddenNote(shown: string, path: string, logStartOffset: bigint): Repair
   }
 }
 
-/** The files of a backup that is read-only, or on a full disk, can be put back too. */
+/**
+ * Marks the backup as unfinished if that is possible. A backup that is read-only or on a full disk
+ * can be restored without the mark.
+ */
 function markIfWritable(fs: FileSystem, backupDir: string): void {
   try {
     markUnfinished(fs, backupDir)
@@ -226,7 +243,11 @@ function logsIn(fs: FileSystem, dir: string): string[] {
   return fs.list(dir).filter((name) => name.endsWith(LOG_SUFFIX))
 }
 
-/** The offsets of the partition with these files. @param root has the checkpoints as they will be */
+/**
+ * Predicts the offsets and the number of segments that the partition will have once these files are
+ * restored.
+ * @param checkpointFs has the checkpoints of the log directory as they will be
+ */
 function foretold(
   fs: FileSystem,
   dir: string,
@@ -255,14 +276,20 @@ function foretold(
   }
 }
 
-/** The partition was changed after the backup was made: its newest state stays. */
+/**
+ * The error for a backup that is not restored, because the partition has changed since it was made.
+ * The partition stays as it is.
+ */
 export class RestoreRefusedError extends KafkatsError {
   constructor(message: string, details: { readonly file: string; readonly hint: string }) {
     super('KAFKATS_POLICY_VIOLATION', message, details)
   }
 }
 
-/** The directory that the backup lies in, or that of the manifest if the backup was kept elsewhere. */
+/**
+ * Returns the partition directory of a backup: the directory that contains it, or the one in its
+ * manifest if the backup was made elsewhere.
+ */
 function partitionOf(fs: FileSystem, backupDir: string, { partition }: BackupManifest): string {
   const parent = dirname(backupDir)
   if (fs.list(parent).some((name) => name.endsWith(LOG_SUFFIX))) return parent
@@ -324,11 +351,12 @@ function refuseIfWritten(
   )
 }
 
-/** The newest comes first. */
+/** Returns the backups of the partition that were made after this one, newest first. */
 function laterBackups(fs: FileSystem, dir: string, { backupDir, manifest }: Backup): Backup[] {
   return [
     ...backupsIn(fs, dir),
-    // The replicas of a partition may share a --backup-dir.
+    // The replicas of a partition may share a `--backup-dir`, so the path in the manifest must
+    // match.
     ...(dirname(backupDir) === dir ? [] : backupsIn(fs, dirname(backupDir))).filter(
       (it) => it.manifest.partition === manifest.partition,
     ),
@@ -337,7 +365,10 @@ function laterBackups(fs: FileSystem, dir: string, { backupDir, manifest }: Back
     .sort((a, b) => compareBackups(b.backupDir, a.backupDir))
 }
 
-/** @param isIncomplete see {@link findFirstToUndo} */
+/**
+ * Throws RestoreRefusedError if the backup of a later repair must be restored first.
+ * @param isIncomplete see {@link findFirstToUndo}
+ */
 function refuseOutOfOrder(
   fs: FileSystem,
   { dir, shown }: RepairTarget,
@@ -392,7 +423,8 @@ function linkBack(
   const { baseOffset, suffix } = parseFileName(name) ?? {}
   const isWhole = pieces.length === 1 && pieces[0]?.kept === name && fs.stat(kept)?.isFile === true
   if (!isWhole || baseOffset === undefined || suffix !== '') return false
-  // The next opening removes a file with this suffix.
+  // The link gets a temporary name with a suffix that the next opening of the log removes, in case
+  // of a crash.
   const draft = join(dir, name + CLEANED_SUFFIX)
   fs.remove(draft)
   try {
@@ -401,10 +433,12 @@ function linkBack(
     if (error instanceof StorageIoError) return false
     throw error
   }
-  // Another user may have copied the backup here.
+  // The file gets the permissions of its directory, because another user may have copied the backup
+  // here.
   if (fs === diskFileSystem) inheritPermissions(draft, 'file')
   fs.rename(draft, join(dir, name))
-  // A rename keeps both names if they are links to one file, as an interrupted command leaves them.
+  // A rename keeps both names if they are links to the same file, as an interrupted command leaves
+  // them.
   fs.remove(draft)
   return true
 }
@@ -416,14 +450,16 @@ function restoreFile(fs: FileSystem, dir: string, backupDir: string, file: KeptF
     return
   }
   const start = file.pieces[0]?.from ?? 0
-  // A file of which no byte stays needs no copy.
+  // A file that shares its bytes through a hard link must be copied before it is changed. If none
+  // of its bytes stay, removing it is enough.
   if (start === 0 && isShared(fs, path)) fs.remove(path)
   let target = fs.open(path, 'create')
   try {
     target = unshare(fs, path, target)
     const isRewritten = file.name.endsWith(LOG_SUFFIX) && target.size() > start
     target.truncate(start)
-    // After a power loss, a mixture of both versions of a segment would look like newer records.
+    // The truncation is synced first, because after a power loss a mixture of both versions of a
+    // segment would look like newer records.
     if (isRewritten) target.sync()
     for (const { kept, from, bytes } of file.pieces) {
       if (kept === null) target.truncate(from + bytes)
@@ -446,7 +482,11 @@ function restorePiece(
   )
 }
 
-/** Does the work while brokers are kept out, and would recover the root because the clean marker is away. */
+/**
+ * Runs `work` with the log directory locked against brokers and its clean shutdown marker removed,
+ * so that a broker would recover the logs after a crash. The marker is put back if the work
+ * succeeds.
+ */
 function inRoot(
   fs: FileSystem,
   root: string | undefined,
@@ -474,7 +514,8 @@ function restoreCheckpoints(
   if (root === undefined) return
   for (const [file, text] of Object.entries(checkpoints)) {
     const offset = text === null ? undefined : BigInt(text)
-    // An interrupted recovery has lowered the recovery point, because the indexes above it may be incomplete.
+    // An interrupted recovery has lowered the recovery point because the indexes above it may be
+    // incomplete, so it must not rise again.
     const mayRise = !wasInterrupted || file !== RECOVERY_POINT_CHECKPOINT_NAME
     updateCheckpoint(fs, join(root, file), checkpointedName(basename(dir)), (now) =>
       mayRise || (offset ?? 0n) <= (now ?? 0n) ? offset : now,
@@ -489,7 +530,7 @@ function markRestored(fs: FileSystem, backupDir: string): void {
 }
 
 function removeBackup(fs: FileSystem, backupDir: string, { files }: BackupManifest): void {
-  // The manifest goes first, so that a backup which has one is complete.
+  // The manifest goes first, so that a backup which has one is always complete.
   for (const name of [BACKUP_MANIFEST_NAME, BACKUP_UNFINISHED_NAME, RESTORED_NAME])
     fs.remove(join(backupDir, name))
   fs.syncDirectory(backupDir)

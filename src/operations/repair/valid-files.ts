@@ -1,3 +1,7 @@
+/**
+ * Distinguishes the valid side files that `recover` or `reindex` replaces from the damaged ones, so
+ * that the result marks their change as routine and not as a repair.
+ */
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import {
@@ -32,20 +36,32 @@ import type { Batch } from '../../records/batch.ts'
 import { endOfSegmentAt } from '../../sources/scan/segment-end.ts'
 import { isBeforeProducers } from '../verify/writer-era.ts'
 
+/**
+ * The number of segments that are verified one by one, before the whole log is verified at once
+ * instead.
+ */
 const SINGLE_CHECKS = 8
 
 /**
- * Tells the valid files of a partition that recovery or `reindex` rebuilds from damaged ones, by asking `verify`. The distance between index
- * entries restarts whenever a log is opened, and snapshots remember records that are gone, so a rebuilt file can differ from a valid one.
- * What a broker rebuilds after any crash counts as valid.
+ * Decides whether the files that a repair of one partition replaces were valid, by running the
+ * checks of `verify` on them. A rebuilt file can differ from a valid one, because the distance
+ * between index entries restarts whenever a log is opened, and snapshots remember records that are
+ * gone. A file that a broker rebuilds after any crash counts as valid.
  */
 export class ValidFiles {
   #isClosed: boolean | undefined
   #isOld: boolean | undefined
   #lacksTimeIndexes: boolean | undefined
-  /** The files with a warning or worse, by the base offset of the checked segment; by undefined for the whole log. */
+  /**
+   * The files with a warning or worse, by the base offset of the verified segment. The key
+   * undefined stands for a check of the whole log.
+   */
   readonly #faulty = new Map<bigint | undefined, ReadonlySet<string>>()
 
+  /**
+   * Whether the file that this change replaces was valid, or is missing only because its Kafka
+   * release did not write it.
+   */
   has(change: FileChange, context: RoutineContext): boolean {
     if (followsAnyCrash(change, context)) return true
     const { path, sizeBefore, sizeAfter } = change
@@ -55,18 +71,23 @@ export class ValidFiles {
     const dir = dirname(path)
     if (sizeBefore === undefined) return this.#wasNeverWritten(dir, kind, context)
     const isIndex = kind === 'offset-index' || kind === 'time-index'
-    // A log that needs repair anyway is not read a second time.
+    // A log that needs a repair anyway is not read a second time.
     this.#isClosed ??= isClosed(dir, context)
     if (!this.#isClosed && !(isIndex && isWholeAfterCrash(context))) return false
-    // Each check lists the directory and reads its snapshots, so many segments share one.
+    // Each check lists the directory and reads its snapshots, so if many segments change, they
+    // share one check of the whole log.
     const segment = isIndex && this.#faulty.size < SINGLE_CHECKS ? baseOffset : undefined
     const faulty = this.#faulty.get(segment) ?? faultyFiles(dir, segment, context)
     this.#faulty.set(segment, faulty)
-    // A batch that contradicts the leader epochs or a snapshot is reported at its log.
+    // If a batch contradicts the leader epochs or a snapshot, the finding may name the `.log` file.
+    // Such a file is therefore valid only if there is no finding at all.
     return isIndex ? !faulty.has(path) : faulty.size === 0
   }
 
-  /** Whether a closed log is from a release that had no such files, so that any later broker creates them. */
+  /**
+   * Whether a cleanly closed log is from a release that had no files of this kind, so that any
+   * later broker creates them.
+   */
   #wasNeverWritten(dir: string, kind: PartitionFileKind, context: RoutineContext): boolean {
     const { before } = context
     const isOlder =
@@ -77,7 +98,10 @@ export class ValidFiles {
   }
 }
 
-/** Whether recovery keeps every byte of the segments, and the log has what closing it leaves, or will get that from its writer. */
+/**
+ * Whether the log was closed cleanly: recovery keeps every byte of the segments, and the side files
+ * are as closing leaves them, or will be once the running writer closes it.
+ */
 function isClosed(dir: string, context: RoutineContext): boolean {
   const { before, logEndOffset } = context
   const { bases, areKept } = segmentsOf(context)
@@ -91,13 +115,16 @@ function isClosed(dir: string, context: RoutineContext): boolean {
   return before.exists(index) && !endsWithZeros(before, index, entryBytes)
 }
 
-/** See {@link isBeforeProducers}. */
+/**
+ * Whether the log is from a Kafka release that had no producer snapshots. See
+ * {@link isBeforeProducers}.
+ */
 function isOld(fs: FileSystem, dir: string): boolean {
   const snapshots = offsetsOfFiles(fs.list(dir), SNAPSHOT_SUFFIX)
   let lastMagic: number | undefined
   if (!isBeforeProducers(fs, dir, { snapshots }, lastMagic)) return false
   const visit = ({ magic }: Batch): void => void (lastMagic = magic)
-  // The active segment may be empty.
+  // The magic of the last batch is needed, and the active segment may be empty.
   for (const base of segmentBases(fs, dir).toReversed()) {
     ifIntact(() => endOfSegmentAt(readingContext(fs, dir), base, { read: 'headers', visit }))
     if (lastMagic !== undefined) break
@@ -105,7 +132,10 @@ function isOld(fs: FileSystem, dir: string): boolean {
   return isBeforeProducers(fs, dir, { snapshots }, lastMagic)
 }
 
-/** Kafka 0.10.0 and older wrote no time indexes. As for `verify`, the log directory has to be that old too. */
+/**
+ * Whether the log is from Kafka 0.10.0 or older, which wrote no time indexes. As in `verify`, the
+ * log directory must be that old too.
+ */
 function isBeforeTimeIndexes(fs: FileSystem, dir: string): boolean {
   const root = dataRootOf(fs, dir)
   return (
@@ -116,7 +146,10 @@ function isBeforeTimeIndexes(fs: FileSystem, dir: string): boolean {
   )
 }
 
-/** Since Kafka 4.4, a stop writes the producer snapshot of the metadata log, and leaves its indexes preallocated. */
+/**
+ * Whether the log keeps preallocated indexes after a clean shutdown. Since Kafka 4.4, a shutdown
+ * writes the producer snapshot of the metadata log, and leaves its indexes untrimmed.
+ */
 function staysUntrimmed(dir: string): boolean {
   return basename(dir) === METADATA_FOLDER
 }
@@ -128,6 +161,7 @@ function endsWithZeros(fs: FileSystem, path: string, entryBytes: number): boolea
   })
 }
 
+/** Verifies one segment, or the whole log, and returns the files that get a warning or worse. */
 function faultyFiles(
   dir: string,
   onlySegment: bigint | undefined,

@@ -1,3 +1,4 @@
+/** Opens and closes a partition for writing in the way that all repair commands share. */
 import { dirname } from 'node:path'
 import { InvalidArgumentError, StorageIoError } from '../../base/errors.ts'
 import {
@@ -15,10 +16,10 @@ import type { RepairOptions } from './run.ts'
 import { opensAsTiered } from './tiered.ts'
 
 /**
- * Opens a partition for one piece of work, and closes it so that a broker continues from there. If the work fails, the
- * next opening recovers the log.
+ * Opens a partition for writing, runs `work`, and closes the log so that a broker can continue from
+ * there. If the work fails, the log is abandoned, and the next opening recovers it.
  *
- * @param own how this opening differs
+ * @param overrides the options of the writer in which this opening differs from the usual one
  */
 export function withWriter<T>(
   { fs, permit }: Permitted,
@@ -46,7 +47,8 @@ export function withWriter<T>(
   try {
     result = work(writer)
   } catch (error) {
-    // A log whose index hides its last records cannot roll, which is no fault of the arguments.
+    // A log whose offset index hides its last records cannot roll. That is damage and no fault of
+    // the arguments, so it is reported as such.
     const cause = error instanceof InvalidArgumentError ? hiddenRecords(writer.log) : undefined
     writer.abandon()
     keepNames(fs, target.dir, error)
@@ -61,17 +63,23 @@ export function withWriter<T>(
   return result
 }
 
-/** After a failed sync, a second run finds the removed segments gone, and may have no reason to sync their directory. */
+/**
+ * Syncs the partition directory after a failed sync. A second run would find the removed segments
+ * gone, and may have no reason to sync the directory itself.
+ */
 function keepNames(fs: FileSystem, dir: string, failure: unknown): void {
   try {
     if (failure instanceof SyncError) fs.syncDirectory(dir)
   } catch (error) {
-    // The caller is to see the first failure.
+    // A second I/O error is ignored, so that the caller sees the first failure.
     if (!(error instanceof StorageIoError)) throw error
   }
 }
 
-/** Gives the log the high watermark of its log directory, or its end without one: above it nothing may be removed. */
+/**
+ * Sets the high watermark of the log to the one in its log directory's checkpoint, or to the log
+ * end if there is none. Retention and compaction remove nothing above it.
+ */
 export function restoreHighWatermark(fs: FileSystem, { dir }: RepairTarget, log: Log): void {
   log.updateHighWatermark(readRootState(fs, dir)?.highWatermark ?? log.logEndOffset)
 }

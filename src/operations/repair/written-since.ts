@@ -1,3 +1,7 @@
+/**
+ * Checks whether the backup of a repair still fits its partition, so that the `restore` command may
+ * undo the repair.
+ */
 import { join } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import {
@@ -11,8 +15,9 @@ import { writtenSinceInterruption } from './interrupted.ts'
 import { endOfBatches } from './end-of-batches.ts'
 
 /**
- * The segment of a partition that was written to after a backup was made, so that restoring the backup would destroy
- * records, put older ones after them, or bring back those that were erased since. Undefined if there is none.
+ * Returns the name of a segment that was written to after a backup was made, or undefined if there
+ * is none. Restoring the backup would then destroy records, put older ones after them, or bring
+ * back records that were erased since.
  */
 export function writtenSince(
   fs: FileSystem,
@@ -34,15 +39,17 @@ export function writtenSince(
     const shortened = files.find(
       ({ file, from }) => file.endsWith(LOG_SUFFIX) && (sizeOf(file) ?? 0) < from,
     )
-    // The backup has only the end of this segment, and its beginning is gone.
+    // The backup has only the tail of this segment, and the part before it is gone.
     if (shortened !== undefined) return shortened.file
-    // A command that failed may have left a segment as it was, or under another name.
+    // Each segment must have the size that the command left. A command that failed may also have
+    // left it as it was, or under another name.
     return files.find(({ file, sizeBefore }) => {
       const expected = [sizesAfter[file], sizeBefore, undefined]
       return sizesAfter[file] !== undefined && !expected.includes(sizeOf(file))
     })?.file
   }
-  // A manifest of the first release does not say what the command left, so that is derived from what it took away.
+  // A manifest of the first release does not record what the command left, so that is derived from
+  // what the backup saved.
   const pieces = files.filter(({ file }) => file.endsWith(LOG_SUFFIX))
   const keptEnds = pieces.map(({ kept }) =>
     kept === null ? 0n : (endOfBatches(fs, join(backupDir, kept)) ?? 0n),
@@ -56,13 +63,16 @@ export function writtenSince(
       const end = endOfBatches(fs, join(dir, name)) ?? 0n
       if (end > 0n && keptEnds.every((keptEnd) => keptEnd < end)) return name
     } else if ((size ?? 0) !== sizeAfter) return name
-    // The log ended in a segment that was cut, so a later segment is new.
+    // The log ended in a segment that was truncated, so a later segment is new.
     else if (sizeAfter > 0 && !pieces.some(({ file }) => file === newest)) return newest
   }
   return undefined
 }
 
-/** A segment that has taken over offsets of one that the command left, because compaction has merged them or an erasure has renamed it. */
+/**
+ * Returns a segment that has since taken over offsets of a segment which the command left, because
+ * compaction has merged the two or an erasure has renamed it.
+ */
 function overlappingSegment(
   fs: FileSystem,
   dir: string,

@@ -1,4 +1,8 @@
-/** The files of a revived metadata log are made in memory, and then put on the disk whole, one by one. */
+/**
+ * Writes the metadata log for `recover --only-voter`, which revives a KRaft quorum by making one
+ * node its only voter. The new files are first drafted in memory, and then put on the disk one
+ * whole file at a time.
+ */
 import { basename, join } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
 import { onlyVoterBatch } from '../../../internal-topics/metadata/kraft-control.ts'
@@ -24,7 +28,11 @@ import { withWriter } from '../writer-pass.ts'
 import { damagedCopy, type RevivalPlan } from './plan.ts'
 import { CorruptBatchError } from '../../../base/errors.ts'
 
-/** Gives the node the best copy, the voters record and its `quorum-state`. @returns the log start offset */
+/**
+ * Drafts the node's new metadata log in memory: the best copy of the log, a voters record that
+ * names only this node, and its `quorum-state`.
+ * @returns the log start offset
+ */
 export function draftRevival(
   { fs, permit }: Permitted<OverlayFileSystem>,
   plan: RevivalPlan,
@@ -50,7 +58,7 @@ export function draftRevival(
         throw damagedCopy(best, new CorruptBatchError(message, { file: best.path.dir }))
       }
       if (!plan.isOnlyVoter) {
-        // In a segment of its own, the record arrives with one rename.
+        // The voters record gets a segment of its own, so that a single rename makes it appear.
         if (log.segments.at(-1)?.baseOffset !== endOffset) log.roll()
         const place = { baseOffset: endOffset, epoch, timestamp: options.now }
         log.appendAsFollower(
@@ -88,8 +96,8 @@ function takeBestCopy(fs: OverlayFileSystem, { target, best: { path: from } }: R
 }
 
 /**
- * Makes the changes of a draft. After a crash the log is the beginning of one history, and names the new voter only if all its
- * segments and snapshots are there.
+ * Writes the changes of a draft to the disk. The order ensures that after a crash the log is a
+ * prefix of one history, and names the new voter only if all its segments and snapshots are there.
  */
 export function writeRevival(
   fs: FileSystem,
@@ -97,20 +105,23 @@ export function writeRevival(
   changes: readonly FileChange[],
   { target, best, log }: RevivalPlan,
 ): void {
+  // The order is: existing segments and KRaft snapshots, the segment with the voters record, side
+  // files, `quorum-state`.
   const stageOf = ({ path }: FileChange): number => {
     const name = basename(path)
     if (name === QUORUM_STATE_NAME) return 3
     if (name === logFileName(log.endOffset)) return 1
     return name.endsWith(LOG_SUFFIX) || name.endsWith(KRAFT_SNAPSHOT_SUFFIX) ? 0 : 2
   }
-  // What an interrupted run has left under these names must not be taken for the new files.
+  // The temporary files of an interrupted run must not be taken for the new files.
   const isLeftover = ({ path }: FileChange): boolean => path.endsWith(TMP_SUFFIX)
   for (const { path } of changes.filter(isLeftover)) fs.remove(path)
   const ordered = changes
     .filter((each) => !isLeftover(each))
     .sort((a, b) => stageOf(a) - stageOf(b))
   const written = ordered.filter(({ sizeAfter }) => sizeAfter !== undefined)
-  // A disk that is too full is noticed before anything has changed.
+  // All files are first written under temporary names, so that a full disk is noticed before
+  // anything has changed.
   try {
     for (const { path } of written) copyAcross(draft, fs, path)
   } catch (error) {

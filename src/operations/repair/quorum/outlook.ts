@@ -1,3 +1,7 @@
+/**
+ * Predicts what becomes of a cluster's partitions if it starts with the metadata that `recover
+ * --only-voter` has chosen. That metadata may be older than the partitions on the brokers' disks.
+ */
 import { join } from 'node:path'
 import { bestEffort, ifIntact } from '../../../base/machine-failure.ts'
 import { METADATA_TOPIC } from '../../../internal-topics/metadata/log.ts'
@@ -14,13 +18,16 @@ import {
 import type { RevivalPlan } from './plan.ts'
 import { byTopicAndNumber } from '../../../internal-topics/internal-topics.ts'
 
-/** What becomes of the partitions when a cluster starts with the chosen metadata. */
+/** The effects on the partitions when a cluster starts with the chosen metadata. */
 export interface PartitionOutlook {
-  /** Directories that their broker will rename as strays. */
+  /** The partition directories that their broker will rename as strays. */
   readonly strays: readonly string[]
-  /** Directories whose topic or last leader epoch is newer than the metadata. */
+  /** The partition directories whose topic or last leader epoch is newer than the metadata. */
   readonly newerThanMetadata: readonly string[]
-  /** The names of partitions that no broker at hand is certain to lead. */
+  /**
+   * The names of the partitions that none of the brokers whose log directories were given is
+   * certain to lead.
+   */
   readonly mayLackLeader: readonly string[]
 }
 
@@ -77,12 +84,18 @@ function replicasIn({ roots }: RevivalPlan): readonly Replica[] {
   })
 }
 
-/** A controller takes a broker that has crashed out of the ISR and the eligible replicas. */
+/**
+ * Whether a replica is certain to be electable as leader. A controller removes a broker that has
+ * crashed from the ISR and from the eligible leader replicas.
+ */
 function canLead({ nodeId, wasClosed }: Replica, state: PartitionState): boolean {
   return state.replicas.length === 1 || (wasClosed && isrMembership(state, [])(nodeId) === 'in')
 }
 
-/** The topics that the chosen history is known to have had. One that it lacks now was deleted, and is not newer. */
+/**
+ * Returns the ids of all topics that the chosen history is known to have had. If the metadata lacks
+ * one of them, that topic was deleted, and is not newer than the metadata.
+ */
 function formerTopicIds({ choice, best }: RevivalPlan): ReadonlySet<string> {
   const states = choice.copies.flatMap((copy) =>
     choice.conflicts.has(copy) ? [] : (copy.contents.log?.state ?? []),

@@ -1,3 +1,8 @@
+/**
+ * Plans `recover --only-voter`, which revives a dynamic KRaft quorum that has lost its majority by
+ * making one controller its only voter. The plan chooses the newest copy of the metadata log among
+ * the node's own and those given with `--from`, and the epoch with which the new quorum starts.
+ */
 import { join } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, type KafkatsError } from '../../../base/errors.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
@@ -38,7 +43,10 @@ import { refuseRunningBrokers } from '../target.ts'
 import { highest } from '../../../base/collections/highest.ts'
 import { advice, kafkats } from '../../../base/text/advice.ts'
 
-/** Lost voters that return can elect a leader among themselves, and must not reach the epoch of the new quorum. */
+/**
+ * The amount by which the new quorum's epoch exceeds every known one. Lost voters that return can
+ * elect a leader among themselves, and must not reach the epoch of the new quorum.
+ */
 const EPOCH_MARGIN = 1000
 
 const FORMAT_HINT =
@@ -48,28 +56,34 @@ export interface OnlyVoter extends QuorumVoter {
   readonly directoryId: string
 }
 
-/** With which metadata a node becomes the only voter. */
+/** The metadata with which a node becomes the only voter. */
 export interface RevivalPlan {
   /** The node's metadata log, whose directory may be missing. */
   readonly target: PartitionPath
   readonly voter: OnlyVoter
+  /** The ranking of all copies of the metadata log, of which `best` is the first. */
   readonly choice: MetadataChoice
   readonly best: MetadataCopy
   /** The contents of `best`. */
   readonly log: MetadataLog
-  /** All log directories that are at hand. */
+  /** All log directories that the user named or that were found nearby. */
   readonly roots: readonly DataRootPath[]
-  /** The node has the best copy, and that names it alone. */
+  /** Whether the node already has the best copy, and that copy names it as the only voter. */
   readonly isOnlyVoter: boolean
   /** The last epoch of the log after the repair. */
   readonly epoch: number
-  /** The copy that an earlier repair took, if `best` is newer. It is not part of `choice`. */
+  /**
+   * The node's own copy if an earlier revival took it and `best` is newer, and otherwise undefined.
+   * It is not part of `choice`.
+   */
   readonly outdated: MetadataCopy | undefined
 }
 
 /**
- * Ranks the copies of the metadata, and changes nothing. Throws PartitionLockedError for a running node, RepairRefusedError if the
- * best copy is damaged, and InvalidArgumentError for another cluster, a static quorum, or a node that cannot be a voter.
+ * Ranks the copies of the metadata log and returns the plan, without changing anything. Throws
+ * PartitionLockedError for a running node, RepairRefusedError if the best copy is damaged, and
+ * InvalidArgumentError for a copy from another cluster, a static quorum, or a node that cannot be a
+ * voter.
  */
 export function planRevival(
   source: Source,
@@ -113,7 +127,10 @@ export function planRevival(
   return { target, voter, choice, best, log, roots, isOnlyVoter, epoch, outdated }
 }
 
-/** The node's own copy, if only the epoch of an earlier repair puts it before a newer one. */
+/**
+ * Returns the node's own copy if it ranks above a newer one only because an earlier revival raised
+ * its epoch.
+ */
 function findOutdatedRevival(
   { copies }: MetadataChoice,
   target: PartitionPath,
@@ -125,7 +142,10 @@ function findOutdatedRevival(
   return newestFirst([own, ...copies.slice(1).map(beforeRevival)])[0] === own ? undefined : own
 }
 
-/** A copy without the record of this repair, if no controller has written to it since. */
+/**
+ * Returns a copy as it was before the voters record of a revival, if that is still its last record.
+ * Any other copy is returned unchanged.
+ */
 function beforeRevival(copy: MetadataCopy): MetadataCopy {
   const endOffset = copy.endOffset - 1n
   if (endOffset <= 0n) return copy
@@ -149,7 +169,8 @@ function otherCopies(
       hint: `give --from the log directory that holds ${METADATA_FOLDER}, or a copy of that`,
     })
   }
-  // A running node may still get newer metadata. The lock that a crashed one has left is no obstacle to reading.
+  // A running node is refused, because it may still receive newer metadata. The lock that a crashed
+  // node has left does not prevent reading.
   for (const { fs, root } of copies)
     if (root !== undefined)
       ensureNoBroker(dryRunOf(own) && !hasMounts(fs) ? own : fs, root, { brokerIsStopped: true })
@@ -171,7 +192,10 @@ function soundBest(
   })
 }
 
-/** The refusal of a best copy with which a controller would fail or forget something. */
+/**
+ * Returns the refusal for a best copy that is damaged, so that a controller would fail on it or
+ * lose metadata.
+ */
 export function damagedCopy(
   { path: { shown } }: MetadataCopy,
   damage: KafkatsError,
@@ -183,7 +207,10 @@ export function damagedCopy(
   )
 }
 
-/** A reader takes a damaged last batch for a torn one. A producer snapshot after it shows that it was once whole. */
+/**
+ * Returns an error if the copy has lost its end. A reader takes a damaged last batch for a torn
+ * write, but a producer snapshot after it shows that it was once complete.
+ */
 function lostEnd(copy: MetadataCopy, log: MetadataLog): CorruptBatchError | undefined {
   const { fs, dir } = copy.path
   const reached = highest(
@@ -216,7 +243,10 @@ function staticQuorum({ path }: MetadataCopy, target: PartitionPath): InvalidArg
   )
 }
 
-/** Kafka corrects the listeners when it has elected the voter, so earlier ones will do. */
+/**
+ * Returns the identity and the listeners of the node as a voter. Outdated listeners are good
+ * enough, because Kafka corrects them once it has elected the voter.
+ */
 function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): OnlyVoter {
   const { nodeId: id, directoryId } = logDirectoryAt(fs, dir).meta ?? {}
   if (id === undefined || directoryId === undefined) {
@@ -229,7 +259,8 @@ function voterAt({ dir, shown, node: { fs } }: DataRootPath, log: MetadataLog): 
   const voters = [log, own].flatMap((each) => (each === undefined ? [] : quorumOf(each).voters))
   const known = voters.find((each) => isSame(each, { id, directoryId }))
   if (known !== undefined) return { ...known, directoryId }
-  // A directory without a metadata log may be another disk of the node, and Kafka does not start with two such logs.
+  // A controller's registration counts only if the directory has a metadata log. Otherwise it may
+  // be another disk of the node, and Kafka does not start with two such logs.
   const registered = fs.exists(join(dir, METADATA_FOLDER))
     ? log.state.controllers.get(id)
     : undefined
@@ -250,7 +281,10 @@ function isSame(a: QuorumVoter, b: Omit<QuorumVoter, 'listeners'>): boolean {
   return a.id === b.id && a.directoryId === b.directoryId
 }
 
-/** Failed elections raise the epoch in `quorum-state` without leaving a record. */
+/**
+ * Returns the highest epoch that a node has seen. Failed elections raise the epoch in
+ * `quorum-state` without leaving a record.
+ */
 function highestEpoch({ lastEpoch, path: { fs, dir } }: MetadataCopy): number {
   const state = ifIntact(() => readQuorumState(fs, join(dir, QUORUM_STATE_NAME)))
   return Math.max(lastEpoch, state?.leaderEpoch ?? 0)

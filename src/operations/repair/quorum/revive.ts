@@ -1,3 +1,8 @@
+/**
+ * The work of `recover --only-voter`, which revives a dynamic KRaft quorum that has lost its
+ * majority. It carries out a plan (operations/repair/quorum/plan.ts): one stopped controller gets
+ * the newest copy of the metadata log, and a record that makes it the only voter.
+ */
 import { dirname } from 'node:path'
 import { InvalidArgumentError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
@@ -23,15 +28,18 @@ const COMMAND = 'recover --only-voter'
 
 export interface RevivedQuorum extends PartitionOutlook {
   readonly voter: OnlyVoter
-  /** The node was the only voter before, so no record is appended. */
+  /** Whether the node was already the only voter, so that no record is appended. */
   readonly wasOnlyVoter: boolean
-  /** The copy of the metadata log that is taken. */
+  /** The path of the copy of the metadata log that is used. */
   readonly source: string
-  /** The last epoch of the log afterwards. */
+  /** The last epoch of the log after the repair. */
   readonly epoch: number
-  /** Sentences on the copies that were not seen, or that have another history. */
+  /** Sentences about the copies that were not seen, or that have a different history. */
   readonly warnings: readonly string[]
-  /** Sentences on what is given up. The repair needs `--accept-loss` if there are any. */
+  /**
+   * Sentences about the metadata that is given up. The repair needs `--accept-loss` if there are
+   * any.
+   */
   readonly losses: readonly string[]
 }
 
@@ -41,8 +49,9 @@ export interface QuorumRevival extends RepairResult {
 }
 
 /**
- * Makes a stopped node the only voter of a dynamic quorum. Throws, with nothing changed, LossNotAcceptedError if the metadata
- * is known to be outdated, and RepairRefusedError if a controller cannot apply it.
+ * Makes a stopped node the only voter of a dynamic quorum. Throws LossNotAcceptedError if the
+ * metadata is known to be outdated, and RepairRefusedError if a controller cannot apply it. Nothing
+ * is changed in either case.
  */
 export function reviveQuorum(plan: RevivalPlan, options: RepairOptions): QuorumRevival {
   const { target, best, choice, voter, epoch, isOnlyVoter } = plan
@@ -78,7 +87,8 @@ function repairLog(plan: RevivalPlan, options: RepairOptions): RepairResult {
   const createsDirectory = !options.fs.exists(target.dir)
   const fs = createsDirectory && options.dryRun ? new OverlayFileSystem(options.fs) : options.fs
   if (createsDirectory) makeDurableDirectory(fs, target.dir)
-  // `quorum-state` is written last, so an interrupted repair has not reached the epoch there.
+  // `quorum-state` is written last, so it has the new epoch only if an earlier repair was
+  // completed.
   const isDone = plan.isOnlyVoter && (log.quorumState?.leaderEpoch ?? -1) >= epoch
   let draft: FileSystem = fs
   return runRepair(
@@ -109,7 +119,8 @@ function lossesOf(
   const rivals = [...choice.conflicts.keys()].filter(
     ({ contents }) => contents.log?.state.topics.size !== 0,
   )
-  // The record of the earlier repair is no other history.
+  // The copy of an earlier revival counts as a different history only if it differs in more than
+  // the voters record of that revival.
   if (
     outdated !== undefined &&
     findDivergence(best, outdated) !== outdated.endOffset &&
@@ -126,7 +137,11 @@ function lossesOf(
   ]
 }
 
-/** A log whose replacement was interrupted looks like an older copy. It counts only if the best copy is as long as the one that was to come. */
+/**
+ * Throws InvalidArgumentError if an earlier revival with newer metadata was interrupted. The
+ * half-replaced log looks like an older copy, so the repair may continue only if the best copy is
+ * at least as long as the one that was being written.
+ */
 function refuseHalfReplaced({ target: { fs, dir, shown }, log }: RevivalPlan): void {
   const unfinished = (fs.exists(dir) ? backupsOf(fs, dir) : []).find(
     ({ backupDir, manifest: { command, after } }) =>

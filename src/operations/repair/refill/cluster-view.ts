@@ -1,3 +1,7 @@
+/**
+ * Gives `recover --from` the cluster's view of the partitions: which partition directories are
+ * lost, and which copies are in the ISR.
+ */
 import { join } from 'node:path'
 import { bestEffort } from '../../../base/machine-failure.ts'
 import type { ClusterPaths } from '../../../sources/locate/cluster-paths.ts'
@@ -13,7 +17,11 @@ import { isChosen, partitionsAt, Source } from '../../../sources/locate/source.t
 import { MIRROR_NAME, topicIdIn } from '../../../storage/index.ts'
 import { type LostDirectory, needsRebuilding } from './rebuild.ts'
 
-/** What the newest metadata says of the logs to repair and of their sources, however their log directories were named. */
+/**
+ * The newest metadata among the log directories of the damaged logs (`source`) and of their copies
+ * (`from`). It treats them as one cluster, whether the user named whole log directories or single
+ * partitions.
+ */
 export class ClusterView {
   readonly #source: Source
   readonly #roots: Source
@@ -24,7 +32,8 @@ export class ClusterView {
       .filter((root) => !from.fs.exists(join(root, MIRROR_NAME)))
     const roots = [...new Set([...source.named.flatMap(rootOf), ...ofBrokers])]
     this.#source = source
-    // A user may be allowed to read a partition, and not to list its log directory.
+    // Unreadable log directories are left out, because a user may be allowed to read a partition
+    // but not to list its log directory.
     this.#roots = new Source(
       from.fs,
       roots.filter((root) => bestEffort(() => from.fs.list(root))),
@@ -38,12 +47,13 @@ export class ClusterView {
     }
   }
 
-  /** The chosen partitions that have to be rebuilt. */
+  /** Returns the chosen partitions whose directories are gone or emptied, and must be rebuilt. */
   lostDirectories(): LostDirectory[] {
     const source = this.#source
     const lost = new Map(lostPartitions(this.#roots).map((each) => [each.path.dir, each]))
     const present = source.named.flatMap(partitionsAt)
-    // The paths are made anew, to show them as the user has named their log directory.
+    // The paths are built again, so that they are displayed under the name that the user gave their
+    // log directory.
     const gone = source.named
       .filter((found) => found.kind === 'data-root')
       .flatMap(({ dir, shown }) =>
@@ -54,13 +64,17 @@ export class ClusterView {
     return [...new Map([...gone, ...present].map((path) => [path.dir, path])).values()]
       .filter((path) => isChosen(source, path) && needsRebuilding(path))
       .flatMap((path) => {
-        // Without a metadata log, naming or creating the directory says that it belongs here.
+        // Without a metadata log, the user shows that the partition belongs here by naming or
+        // creating its directory.
         const isWanted = path.node?.metadata.found === undefined && checkpointedEnd(path) > 0n
         return lost.has(path.dir) || isWanted ? { ...lost.get(path.dir), path } : []
       })
   }
 
-  /** Tells of each copy of a partition whether it is in the ISR. That is unknown for mirrors, and for backups of the node itself. */
+  /**
+   * Returns a function that says whether a copy of the partition is in the ISR. That is unknown for
+   * mirrors, and for backups of the target's own node.
+   */
   isrAmong(
     target: PartitionPath,
     copies: readonly PartitionPath[],

@@ -1,15 +1,23 @@
+/**
+ * Finds out which offsets each source of `recover --from` holds without damage. If a source is
+ * intact in a range and still lacks records there, compaction or `erase` removed them, and they are
+ * not lost.
+ */
 import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
 import { type Examined, type Hole, holesOf, isDamage } from './holes.ts'
 import type { Replica } from './replica.ts'
 import { Survey } from './survey.ts'
 
-/** The offsets that a log should have, and its damage among them. */
+/** The range of offsets that a log should have, and the damaged places in it. */
 interface Covered extends OffsetSpan {
   readonly damage: readonly Hole[]
   readonly hasTransactions: boolean
 }
 
-/** Tells which offsets the sources of a repair answer for. Each is read whole when it is first asked about. */
+/**
+ * A cache of the offsets that each source covers. A source is read completely when it is first
+ * asked about.
+ */
 export class Coverage {
   readonly #config: Examined['options']['config']
   readonly #known = new Map<Replica, Covered>()
@@ -37,7 +45,10 @@ export class Coverage {
     return covered
   }
 
-  /** Whether the offsets that a log lacks in a range were all removed on purpose. */
+  /**
+   * Whether the log covers this range without damage, so that any offset which it lacks there was
+   * removed on purpose.
+   */
   isIntact(log: Replica, { from, to }: OffsetSpan): boolean {
     if (log.isr === 'unknown' && log.hasMissed(from, to)) return false
     const its = this.of(log)

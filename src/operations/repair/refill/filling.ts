@@ -1,3 +1,9 @@
+/**
+ * Works out where the batches from another copy of a partition go in a hole of the damaged log, for
+ * `recover --from`. A hole is a place where batches are damaged or missing
+ * (operations/repair/refill/holes.ts). The `expectedLog` is what the side files of the damaged log
+ * say that it held.
+ */
 import { highest } from '../../../base/collections/highest.ts'
 import { crc32c } from '../../../base/bytes/checksum.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
@@ -14,14 +20,14 @@ import type { Examined, Hole } from './holes.ts'
 import type { Remains } from './remains.ts'
 import type { PlacedBatch } from './replica.ts'
 
-/** Batches that follow each other in a file of another log, and go into one segment. */
+/** Consecutive batches in one file of another log that are copied into one segment. */
 export interface Run {
-  /** The base offset of the segment that gets them. */
+  /** The base offset of the segment that receives the batches. */
   readonly segment: bigint
   readonly first: PlacedBatch
   endOffset: bigint
   bytes: number
-  /** Of all these bytes, to notice if they change before they are copied. */
+  /** The CRC-32C of all bytes of the run, to notice if they change before they are copied. */
   crc: number
 }
 
@@ -30,32 +36,41 @@ export function runOf(batch: PlacedBatch, segment: bigint): Run {
   return { segment, first: batch, endOffset, bytes, crc: crc32c(view.buffer) }
 }
 
-/** Lays batches into a hole as they must have lain, and checks that against the damaged bytes and the indexes. */
+/**
+ * Places batches into a hole at the segments and positions that they must have had, and checks that
+ * against the damaged bytes and the surviving indexes. Batches must be added in offset order.
+ */
 export class Filling {
   readonly runs: Run[] = []
-  /** Why these are not the batches that were there, as it follows the name of their log. */
+  /**
+   * The reason why these cannot be the original batches, worded to follow the name of their log in
+   * a message. It is undefined while nothing contradicts them.
+   */
   problem: string | undefined
-  /** The batches need more room than the damaged bytes have. */
+  /** Whether the batches need more room than the damaged bytes take. */
   overflows = false
-  /** An index entry confirms a batch beyond the damaged bytes. */
+  /** Whether an index entry confirms the position of a batch beyond the damaged bytes. */
   isIndexed = false
   readonly #examined: Examined
   readonly #hole: Hole
   readonly #remains: Remains | undefined
-  /** Offsets in the hole at which a segment may have begun, falling. */
+  /** The offsets in the hole at which a segment may have begun, in descending order. */
   readonly #bases: bigint[]
   readonly #segmentBytes: number
-  /** Offsets that may have had records which the batches lack. */
+  /** The offsets that may have had records which the added batches lack. */
   readonly #lacking: OffsetRange[] = []
   readonly #config: LogConfig
-  /** The positions that recovery will put into the indexes of the current segment. */
+  /** The byte positions that recovery will put into the indexes of the current segment. */
   #indexed: number[]
   #hasSkipped = false
   #segment: bigint
   #position: number
   #nextOffset: bigint
 
-  /** @param remains absent for batches that are known to be other ones, whose `problem` means nothing */
+  /**
+   * @param remains the damaged bytes of the hole. It is omitted if the batches are known not to be
+   * the original ones, and `problem` is then meaningless.
+   */
   constructor(examined: Examined, hole: Hole, remains?: Remains) {
     const { former, options } = examined
     this.#examined = examined
@@ -101,7 +116,7 @@ export class Filling {
       .filter(({ firstOffset, lastOffset }) => firstOffset <= lastOffset)
   }
 
-  /** Whether some offset of the hole has no record, rightly or not. */
+  /** Whether any offset of the hole has no record, be it lost or removed on purpose. */
   get lacksRecords(): boolean {
     return this.#hasSkipped || this.#nextOffset < this.#hole.to
   }
@@ -133,7 +148,10 @@ export class Filling {
     this.#nextOffset = endOffset
   }
 
-  /** @returns whether the batch is proven to be the one that was there */
+  /**
+   * Checks a batch that takes the place of damaged bytes.
+   * @returns whether the batch is proven to be the original one
+   */
   #replaceDamage(batch: PlacedBatch): boolean {
     const { end, where, segment, removal } = this.#hole
     const verdict = this.#remains?.compare(batch, this.#position)
@@ -145,13 +163,18 @@ export class Filling {
       if (!mayBeCut) this.#exceeds(batch)
     }
     this.overflows ||= excess > 0
-    // After a segment's damaged end more may be lost, so that later batches could fill the bytes by chance.
+    // An exact fit is no proof at the damaged end of a segment. More may be lost after it, so later
+    // batches could fill the bytes by chance.
     const isSame =
       verdict === 'same' || (excess === 0 && (where === 'inside' || removal !== undefined))
     if (isSame) this.#confirm()
     return isSame
   }
 
+  /**
+   * Checks a batch that goes beyond the damaged bytes, and starts a new segment for it if
+   * necessary. Nothing can prove such a batch to be the original one.
+   */
   #extend(batch: PlacedBatch): false {
     const { where, isLoss } = this.#hole
     if (where === 'inside' || !(isLoss || this.overflows)) this.#exceeds(batch)
@@ -171,16 +194,22 @@ export class Filling {
     return (this.#lacking.at(-1)?.lastOffset ?? -1n) >= this.#segment
   }
 
-  /** A batch lies at its old position, so nothing is missing before it in its segment. */
+  /**
+   * Records that a batch is at its original position, so that nothing is missing before it in its
+   * segment.
+   */
   #confirm(): void {
     while ((this.#lacking.at(-1)?.firstOffset ?? -1n) >= this.#segment) this.#lacking.pop()
   }
 
-  /** The base offset of the segment that a batch begins; undefined if it continues the current one. */
+  /**
+   * Returns the base offset of the new segment that a batch begins, or undefined if it continues
+   * the current one.
+   */
   #newBase({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): bigint | undefined {
     const { former } = this.#examined
     const { segment, end, where } = this.#hole
-    // The log start, by which a lost first segment is named, may lie inside a batch.
+    // A lost first segment is named after the log start offset, which may lie inside a batch.
     if (baseOffset < this.#segment) return baseOffset
     let known: bigint | undefined
     while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
@@ -188,13 +217,14 @@ export class Filling {
     if (baseOffset < indexedEnd && this.#hole.model === undefined) return undefined
     if (known !== undefined && known >= this.#nextOffset) return known
     const grown = this.#position + size
-    // The time index of a segment that was rolled ends with its largest timestamp.
+    // The time index of a rolled segment ends with its largest timestamp, so a newer batch cannot
+    // have been in it.
     const wasWhole =
       where === 'segment-end' &&
       this.#segment === segment &&
       this.#position === end &&
       (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > former.largestBytes)
-    // The time index keeps its last entry for the roll.
+    // The time index reserves its last slot for the entry that is written when the segment rolls.
     const isIndexFull =
       this.#hole.model === undefined &&
       (this.#indexed.length + 2) * TIME_INDEX_ENTRY_BYTES > this.#config.segmentIndexBytes
@@ -202,7 +232,10 @@ export class Filling {
     return isFull || endOffset - this.#segment > MAX_OFFSET_DELTA ? baseOffset : undefined
   }
 
-  /** Older brokers index several batches at once, by the first one's position and the last one's offset. */
+  /**
+   * Checks a batch against the surviving indexes of its segment. Older brokers index several
+   * batches at once, with the position of the first and the offset of the last.
+   */
   #checkIndexes({ baseOffset, endOffset, size, maxTimestamp }: PlacedBatch): void {
     const position = this.#position
     const { entries, newest } = this.#examined.former.segment(this.#segment)

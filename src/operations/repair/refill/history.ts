@@ -1,4 +1,9 @@
-/** Proves that another log has the same history as the one to be repaired. */
+/**
+ * Checks for `recover --from` that another log has the same history as the damaged one, so that its
+ * batches may fill a hole, a place where batches are damaged or missing. Each check returns
+ * undefined if it passes, and otherwise a reason that is worded to follow the other log's name in a
+ * message.
+ */
 import { basename } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { NO_PARTITION_LEADER_EPOCH } from '../../../records/batch.ts'
@@ -7,7 +12,7 @@ import { parsePartitionFolder } from '../../../storage/index.ts'
 import type { Hole } from './holes.ts'
 import { haveSameRecords, type PlacedBatch, type Replica } from './replica.ts'
 
-/** Why another log is not of the same partition, as it follows its name; undefined if it may be. */
+/** Checks that the other log may be the same partition, by its topic id and partition number. */
 export function identityProblem(
   log: Pick<Replica, 'dir' | 'topicId'>,
   other: Replica,
@@ -22,8 +27,10 @@ function differ<T>(a: T | undefined, b: T | undefined): boolean {
 }
 
 /**
- * Why another log cannot fill a hole, as it follows its name. The batches on both sides must be equal. Where the other log lacks
- * them, the next ones that both have decide, and without any the topic id and the leader epochs do.
+ * Checks that the other log has the same history around a hole. The batches on both sides of the
+ * hole must be equal in both logs. If the other log lacks them, the nearest batches that both have
+ * decide. If they have none in common, both need a topic id, and the damaged log needs leader
+ * epochs.
  */
 export function historyProblem(log: Replica, other: Replica, hole: Hole): string | undefined {
   if (other === hole.model) return undefined
@@ -34,7 +41,8 @@ export function historyProblem(log: Replica, other: Replica, hole: Hole): string
     after &&
     (compare([after], other.batches(after.baseOffset, after.endOffset)) ??
       compare(log.batches(after.endOffset, MAX_INT64), other.batches(after.endOffset, MAX_INT64)))
-  // Without an intact batch before the hole, each hole would only walk over all those before it.
+  // The log is searched from its start only if an intact batch precedes the hole. Otherwise each
+  // hole would merely walk over all earlier holes.
   const any =
     earlier ??
     later ??
@@ -47,7 +55,10 @@ export function historyProblem(log: Replica, other: Replica, hole: Hole): string
   return 'has no batch in common with it, so nothing proves that it is the same log'
 }
 
-/** Compares the first batches that have an offset in common, and that were not compacted differently. */
+/**
+ * Compares the first pair of batches that have an offset in common and were not compacted
+ * differently. Returns undefined if there is no such pair.
+ */
 function compare(
   own: Iterable<PlacedBatch>,
   others: Generator<PlacedBatch, void>,
@@ -58,13 +69,14 @@ function compare(
       while (other !== undefined && other.endOffset <= batch.baseOffset) other = others.next().value
       if (other === undefined) return undefined
       if (other.baseOffset >= batch.endOffset) continue
-      // A mirror writes empty batches for the offsets that it has missed.
+      // Empty batches prove nothing, because a mirror writes them for the offsets that it has
+      // missed.
       if ([batch, other].some((each) => each.isRewritten && each.size === RECORD_BATCH_OVERHEAD))
         continue
       const offset = batch.baseOffset
       const isAligned = other.baseOffset === offset && other.endOffset === batch.endOffset
       if (isAligned && haveSameRecords(batch, other)) return { isSame: true, offset }
-      // The same records at other offsets are a damaged header, and no other history.
+      // The same records at other offsets mean a damaged header, and not a different history.
       if (haveSameRecords(batch, other)) continue
       const isRewritten = batch.epoch === other.epoch && (batch.isRewritten || other.isRewritten)
       if (!isAligned || !isRewritten) return { isSame: false, offset }
@@ -75,7 +87,10 @@ function compare(
   }
 }
 
-/** Why a batch of another log cannot have been in a hole, as it follows the name of that log. */
+/**
+ * Checks that the leader epoch of a batch from another log fits the hole: it must match the
+ * checkpoint, or without one the batches on both sides.
+ */
 export function epochProblem(log: Replica, hole: Hole, batch: PlacedBatch): string | undefined {
   const { epoch, baseOffset } = batch
   const [before, after] = [hole.before, hole.after].map((each) =>

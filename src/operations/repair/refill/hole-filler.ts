@@ -1,3 +1,9 @@
+/**
+ * Chooses, for `recover --from`, the batches from other copies of a partition that fill each hole
+ * of the damaged log. A hole is a place where batches are damaged or missing
+ * (operations/repair/refill/holes.ts). The choice must not bring back records that were deleted on
+ * purpose, or take batches from a diverged replica.
+ */
 import { closeAfter } from '../../../base/close-after.ts'
 import { positionAmong } from '../../../base/collections/count-while.ts'
 import { highest, lowest } from '../../../base/collections/highest.ts'
@@ -13,19 +19,31 @@ import { keepsLatestValues } from './latest-values.ts'
 import { Remains } from './remains.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
 
-/** What takes the place of some bytes of a segment, and follows it in new segments. */
+/**
+ * The content that replaces the bytes from `position` to `end` of a segment, and may continue in
+ * new segments. `runs` are the batches to copy, and `lacking` the offsets that no source can
+ * supply.
+ */
 export interface Fill extends Pick<Hole, 'segment' | 'position' | 'end' | 'isTail'> {
   readonly runs: readonly Run[]
   readonly lacking: readonly OffsetRange[]
-  /** Present if the batches need not be those that were here: the ranges in which their source has removed records on purpose. */
+  /**
+   * The ranges in which the source has removed records on purpose. It is present only if the
+   * batches may differ from the original ones.
+   */
   readonly omitted?: readonly OffsetRange[]
-  /** The cleaner has to begin again here, because the batches are compacted less. */
+  /**
+   * The offset to which the cleaner's checkpoint must be lowered, because the new batches are less
+   * compacted.
+   */
   readonly cleanedTo?: bigint
-  /** A replica outside the ISR gave batches of which nothing proves that they were here. */
+  /**
+   * A replica outside the ISR that supplied batches which nothing proves to be the original ones.
+   */
   readonly staleSource?: Replica | undefined
 }
 
-/** A fill, and what went into it. */
+/** A fill, and the logs from which it was made. */
 interface Attempt {
   readonly fill: Fill
   readonly logs: readonly Replica[]
@@ -33,9 +51,9 @@ interface Attempt {
 
 /** Chooses the batches of other logs that fill the holes of one. */
 export class HoleFiller {
-  /** Why a log was not used for some hole, as it follows its name. */
+  /** The reason why a log was not used for some hole, worded to follow its name in a message. */
   readonly problems = new Map<Replica, string>()
-  /** The logs that have another history at some hole. */
+  /** The logs whose history differs from that of the damaged log at some hole. */
   readonly diverged = new Set<Replica>()
   readonly #examined: Examined
   readonly #others: readonly Replica[]
@@ -43,7 +61,7 @@ export class HoleFiller {
   readonly #coverage: Coverage
   readonly #keepsValues = new Map<string, boolean>()
 
-  /** @param holes all that are to be filled, rising */
+  /** @param holes all holes that are to be filled, in offset order */
   constructor(
     examined: Examined,
     others: readonly Replica[],
@@ -56,7 +74,9 @@ export class HoleFiller {
     this.#others = others
   }
 
-  /** The first complete fill, or else the one that lacks least. */
+  /**
+   * Returns the first complete fill for a hole, or otherwise the one that lacks the fewest offsets.
+   */
   fill(found: Hole): Fill {
     const { log } = this.#examined
     const others = this.#others.filter((other) =>
@@ -76,7 +96,10 @@ export class HoleFiller {
     })
   }
 
-  /** The batches that were here go before those that mean the same to a consumer. */
+  /**
+   * Yields the possible fills, best first. The original batches come before batches that only mean
+   * the same to a consumer.
+   */
   *#candidates(
     hole: Hole,
     others: readonly Replica[],
@@ -84,7 +107,8 @@ export class HoleFiller {
   ): Generator<Fill | undefined, void> {
     const choices = [...others.map((other) => [other]), ...(others.length > 1 ? [others] : [])]
     const attempts: Attempt[] = []
-    // A log that is compacted less has further batches between those that were here.
+    // The second round takes only the batches that the damaged bytes confirm, because a less
+    // compacted log has further batches between the original ones.
     for (const onlyRecognized of [false, true]) {
       for (const logs of choices) {
         const fill = this.#attempt(hole, logs, remains, onlyRecognized)
@@ -101,13 +125,18 @@ export class HoleFiller {
     else for (const attempt of attempts) yield this.#withoutRemoved(hole, attempt)
   }
 
-  /** What an intact replica lacks was removed on purpose, and is not missing here either. */
+  /**
+   * Returns the fill without the lacking offsets that an intact replica lacks too. Those were
+   * removed on purpose, and are not missing here either.
+   */
   #withoutRemoved(hole: Hole, { fill, logs }: Attempt): Fill | undefined {
     const { runs } = fill
-    // A gap after the last batch would look like a lost segment.
+    // The batches must reach the end of the hole, because a gap after the last one would look like
+    // a lost segment.
     const fillsHole = runs.at(-1)?.endOffset === hole.to && bytesOf(runs) > hole.end - hole.position
     if (hole.model === undefined && !fillsHole) return undefined
-    // A log of which batches were held back does not lack them.
+    // A log proves nothing if some of its batches were refused or skipped, because it does not
+    // really lack them.
     const isHeldBack = (other: Replica): boolean =>
       this.problems.has(other) ||
       (other.isr === 'out' &&
@@ -130,7 +159,10 @@ export class HoleFiller {
     }
   }
 
-  /** Replicas roll at different offsets, so their cleaners seldom get equally far. */
+  /**
+   * Returns a fill from a log that is compacted differently, if every key keeps its latest value.
+   * Replicas roll at different offsets, so their cleaners seldom get equally far.
+   */
   #compactedOtherwise(hole: Hole, other: Replica): Fill | undefined {
     const { log, former } = this.#examined
     const [own = 0n, its = 0n] = [former.cleanedTo, other.former.cleanedTo]
@@ -142,10 +174,11 @@ export class HoleFiller {
     const filling = new Filling(this.#examined, hole)
     for (const batch of this.#batches(hole, [other])) filling.add(batch)
     const { runs } = filling
-    // More than the damaged bytes held may be erased records.
+    // Batches beyond the size of the damaged bytes may hold records that were erased here.
     if (this.diverged.has(other) || (!hole.isLoss && filling.overflows)) return undefined
     if (hole.where === 'log-end' && runs.at(-1)?.endOffset !== hole.to) return undefined
-    // A lower checkpoint would leave the gaps of later segments unexplained.
+    // The cleaner's checkpoint is lowered only if it is not beyond the hole, because it would
+    // otherwise leave the gaps of later segments unexplained.
     const dirtyFrom = highest(its, hole.segment)
     const cleanedTo = own <= hole.to && dirtyFrom < own ? dirtyFrom : own
     const ownEnd = highest(0n, this.#examined.survey.gaps.at(-1)?.from, this.#holes.at(-1)?.to)
@@ -172,6 +205,7 @@ export class HoleFiller {
     }
   }
 
+  /** Returns whether there is no problem. Otherwise it records the log as diverged. */
   #admits(other: Replica, problem: string | undefined): boolean {
     if (problem === undefined) return true
     this.diverged.add(other)
@@ -179,7 +213,10 @@ export class HoleFiller {
     return false
   }
 
-  /** Damaged bytes at the log end prove the batches that can be recognized in them, though no other file names their offsets. */
+  /**
+   * Extends a hole at the log end over the batches that can be recognized in its damaged bytes.
+   * These bytes prove that the batches existed, even if no other file has their offsets.
+   */
   #withLastBatches(hole: Hole, others: readonly Replica[], remains: Remains): Hole {
     const { from, end, isTail, segment } = hole
     const wasClosed = from > segment && positionAmong(this.#examined.former.snapshots, from) >= 0
@@ -195,6 +232,10 @@ export class HoleFiller {
     return { ...hole, to }
   }
 
+  /**
+   * Tries to fill a hole from `logs`, and returns undefined if they are refused. With
+   * `onlyRecognized`, it takes only the batches that the damaged bytes confirm.
+   */
   #attempt(
     hole: Hole,
     logs: readonly Replica[],
@@ -233,7 +274,11 @@ export class HoleFiller {
     if (!this.problems.has(other)) this.problems.set(other, problem)
   }
 
-  /** Without the size of what is missing, this is all that keeps deleted records from coming back. */
+  /**
+   * Whether another log seems to have removed the same records as this one, by compaction or
+   * `erase`. If the size of the missing part is unknown, this check is all that keeps deleted
+   * records from coming back.
+   */
   #hasRemovedAlike(other: Replica, hole: Hole, filling: Filling): boolean {
     const [own, its] = [this.#examined.former, other.former]
     const { removal } = hole
@@ -244,7 +289,10 @@ export class HoleFiller {
     return removal === 'possible-compaction' || filling.isIndexed || hasRemoved()
   }
 
-  /** Whether an in-sync replica has deleted the offsets of a batch, or has them intact and so knows better what is left of it. */
+  /**
+   * Whether a batch of a replica outside the ISR must be skipped, because an in-sync replica has
+   * deleted its offsets, or has them intact and so shows better what is left of it.
+   */
   #isOverruled({ replica, baseOffset: from, endOffset: to }: PlacedBatch): boolean {
     const inSync = this.#others.filter((other) => other.isr === 'in' && !this.problems.has(other))
     const deleter = inSync.find(({ former }) => to <= former.logStartOffset)
@@ -254,7 +302,10 @@ export class HoleFiller {
     return true
   }
 
-  /** The batches that some logs have in a hole, each offset once. */
+  /**
+   * Merges the batches that some logs have in a hole, so that each offset occurs once. With
+   * `followsIsr`, in-sync replicas overrule the others.
+   */
   *#batches(
     hole: Hole,
     logs: readonly Replica[],
@@ -263,7 +314,8 @@ export class HoleFiller {
     const walks = logs.map((other) => this.#batchesOf(other, hole, followsIsr))
     try {
       const heads = walks.map((walk) => walk.next().value ?? undefined)
-      // A batch that does not adjoin the one before it in its own log may have false offsets.
+      // A batch that directly follows the previous one of its own log is preferred, because any
+      // other may have false offsets.
       const ends = new Map<Replica, bigint>()
       const skips = ({ replica, baseOffset }: PlacedBatch): number =>
         Number(baseOffset !== (ends.get(replica) ?? hole.from))
@@ -304,7 +356,10 @@ export class HoleFiller {
   }
 }
 
-/** The sets of logs to try, in order. Damaged bytes show which batches they were, so there the ISR does not matter. */
+/**
+ * Returns the sets of logs to try, with the in-sync replicas first. If only damaged bytes are to be
+ * replaced, the ISR does not matter, because those bytes show which batches they were.
+ */
 function tiersOf(others: readonly Replica[], { isLoss }: Hole): (readonly Replica[])[] {
   if (!isLoss) return [others]
   const tiers = [

@@ -1,4 +1,9 @@
-/** Lists the places of a log that a repair may have to fill. */
+/**
+ * Lists the holes of a log for `recover --from`. A hole is a place where batches are damaged or may
+ * be missing: damaged bytes in a segment, or absent offsets between segments or at either end of
+ * the log. Each hole comes with what is known about its cause, because offsets that compaction or
+ * `erase` removed must not be filled.
+ */
 import { highest } from '../../../base/collections/highest.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import { LOG_SUFFIX, offsetsOfFiles } from '../../../storage/index.ts'
@@ -10,19 +15,34 @@ import type { RepairOptions } from '../run.ts'
 import type { Replica } from './replica.ts'
 import type { Gap, Survey } from './survey.ts'
 
-/** A gap, and what is known of it. At the log end, `to` is the offset that the log is proven to have reached. */
+/**
+ * A gap between intact batches, with what is known about its cause. At the log end, `to` is the
+ * offset that the log is proven to have reached.
+ */
 export interface Hole extends Readonly<Gap> {
-  /** What may have removed offsets here on purpose. */
+  /** The operation that may have removed offsets here on purpose, or undefined if none can have. */
   readonly removal: 'erase' | 'compaction' | 'possible-compaction' | undefined
-  /** Batches are missing beyond the damaged bytes, unless those hold all its offsets. */
+  /**
+   * Whether batches are missing beyond the damaged bytes, unless those bytes turn out to hold all
+   * offsets of the hole.
+   */
   readonly isLoss: boolean
-  /** The verdict on its offsets, unless it lies inside a segment. */
+  /**
+   * The verdict on whether the offsets are lost. It is undefined for a hole inside a segment, and
+   * if no offset is absent.
+   */
   readonly absence: Absence | undefined
-  /** If the hole is the whole of a lost directory: the log whose segments and history it gets. */
+  /**
+   * The log whose segments and history are copied, if the hole stands for a whole lost partition
+   * directory.
+   */
   readonly model?: Replica
 }
 
-/** A log, and all that was found out about it. */
+/**
+ * A log with all that was found out about it: what its side files say that it held, and the gaps
+ * that a walk over it found.
+ */
 export interface Examined {
   readonly log: Replica
   readonly former: FormerLog
@@ -30,7 +50,7 @@ export interface Examined {
   readonly options: Pick<RepairOptions, 'fs' | 'config'>
 }
 
-/** Whether a hole is to be filled. The others may be the work of compaction or `erase`. */
+/** Whether a hole is to be filled. The other holes may be the work of compaction or `erase`. */
 export function isDamage({ isLoss, position, end }: Hole): boolean {
   return isLoss || end > position
 }
@@ -56,7 +76,8 @@ export function holesOf(examined: Examined): Hole[] {
     const isActive = where === 'log-end' && from >= (former.cleanedTo ?? 0n)
     const compaction = isActive ? undefined : missing.compactionAt({ from, to })
     const isErased = erased.some((base) => base >= segment && base < to)
-    // Filling offsets whose fate is unknown does harm only where compaction may have removed them.
+    // A gap between segments is left alone if its offsets were removed on purpose. Filling offsets
+    // whose fate is unknown does harm only where compaction may have removed them.
     const isSpared =
       absence?.where === 'between' &&
       (absence.fate === 'removed' || (absence.fate === 'unknown' && compaction !== undefined))
@@ -65,7 +86,10 @@ export function holesOf(examined: Examined): Hole[] {
   })
 }
 
-/** The gap before the first segment, or in place of all. It begins with the lost segment that held the log start offset. */
+/**
+ * Returns the gap before the first segment, or for a log without segments the gap that stands for
+ * all of them. It begins at the lost segment that held the log start offset.
+ */
 function gapAtStart({ log, former, survey }: Examined, start: Absence | undefined): Gap[] {
   const { logStartOffset, lostBases } = former
   const isEmpty = log.bases.length === 0
@@ -79,7 +103,10 @@ function gapAtStart({ log, former, survey }: Examined, start: Absence | undefine
   return [{ ...bytes, ...range, before: undefined, after: survey.first }]
 }
 
-/** The base offsets of the segments that `erase` has rewritten, as far as its backups still exist. */
+/**
+ * Returns the base offsets of the segments that `erase` has rewritten, as far as its backups still
+ * exist.
+ */
 export function erasedBases({ fs, dir }: Replica): readonly bigint[] {
   const files = backupFoldersOf(fs, dir)
     .map(({ path }) => ifIntact(() => readManifest(fs, path)))

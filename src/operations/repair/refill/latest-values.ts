@@ -1,11 +1,17 @@
-/** Proves that batches of a log which is compacted differently give no key another value. */
+/**
+ * Checks for `recover --from` that filling the holes of a compacted log from a copy that is
+ * compacted differently gives no key another latest value.
+ */
 import { createHash } from 'node:crypto'
 import { highest, lowest } from '../../../base/collections/highest.ts'
 import { readControlRecordType } from '../../../records/control-record.ts'
 import type { OffsetSpan } from '../../../sources/losses/missing-offsets.ts'
 import type { PlacedBatch, Replica } from './replica.ts'
 
-/** More keys are compared in several passes, which bounds the memory. */
+/**
+ * The maximum number of keys in one pass. More keys are split by their hash and compared in several
+ * passes, which bounds the memory.
+ */
 const KEYS_PER_PASS = 2_000_000
 
 interface KeyedRecord {
@@ -15,18 +21,22 @@ interface KeyedRecord {
 }
 
 interface Latest extends Omit<KeyedRecord, 'key'> {
-  /** Some record of the key has a value. */
+  /** Whether any record of the key has a value, and is not a tombstone. */
   readonly hadValue: boolean
 }
 
+/** A proposed repair, in which `log` gets the batches of `other` in its holes. */
 export interface Splice {
   readonly log: Replica
   readonly other: Replica
-  /** Where `log` gets the batches of `other`, rising. */
+  /** The ranges of offsets in which `log` gets the batches of `other`, in offset order. */
   readonly holes: readonly OffsetSpan[]
-  /** Both logs reach this offset, and neither is compacted beyond it. */
+  /**
+   * The offset up to which the logs are compared. Both reach it, and neither is compacted beyond
+   * it.
+   */
   readonly endOffset: bigint
-  /** The cleaner's checkpoint of `log` afterwards. */
+  /** The cleaner's checkpoint of `log` after the repair. */
   readonly cleanedTo: bigint
 }
 
@@ -45,7 +55,8 @@ export function keepsLatestValues(splice: Splice, keysPerPass = KEYS_PER_PASS): 
     if (own === undefined || its === undefined)
       return agreeIn(part, 2 * partCount) && agreeIn(part + partCount, 2 * partCount)
     for (const [key, { offset, isTombstone, hadValue }] of own) {
-      // The cleaner drops a tombstone below its checkpoint without looking for older values again.
+      // The cleaner drops a tombstone below its checkpoint without looking for older values again,
+      // so such a value would come back.
       if (isTombstone ? hadValue && offset < cleanedTo : its.get(key)?.offset !== offset)
         return false
     }
@@ -70,7 +81,7 @@ function* splicedBatches(
   yield* log.batches(next, endOffset)
 }
 
-/** Undefined if there are more than `maxKeys`. */
+/** Returns the latest record of each key, or undefined if there are more than `maxKeys` keys. */
 function latestOf(
   records: Iterable<KeyedRecord>,
   maxKeys: number,
@@ -90,7 +101,10 @@ function latestOf(
   return table
 }
 
-/** The records whose keys fall into one part of all keys. Those of a transaction come at its commit marker. */
+/**
+ * Yields the committed records whose key hash falls into `part`, out of `partCount` parts. The
+ * records of a transaction are yielded at its commit marker.
+ */
 function* committedRecords(
   batches: Iterable<PlacedBatch>,
   part: number,

@@ -1,3 +1,7 @@
+/**
+ * Replaces the transaction markers that `recover --from` cannot get from any source. Without its
+ * marker, a transaction would stay open or take the outcome of its producer's next transaction.
+ */
 import { countWhile, lastUpTo } from '../../../base/collections/count-while.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import type { Batch } from '../../../records/batch.ts'
@@ -12,7 +16,7 @@ import { RefilledSegment } from './refilled-segment.ts'
 import { Replica } from './replica.ts'
 import { logPlace } from '../../../sources/locate/log-place.ts'
 
-/** A marker that goes to a byte position of a refilled segment. */
+/** A new marker, and the byte position in a segment at which it is inserted. */
 interface Insertion {
   readonly marker: LostMarker
   readonly segment: bigint
@@ -20,7 +24,10 @@ interface Insertion {
   readonly bytes: Buffer
 }
 
-/** The segments of a plan, with a replacement for each transaction marker among the offsets that no source has. */
+/**
+ * Returns the segments that a plan rewrites, with a replacement for each transaction marker among
+ * the offsets that no source has.
+ */
 export function segmentsWithMarkers(
   log: Replica,
   { fills, lacking, hasTransactions }: RefillPlan,
@@ -37,7 +44,7 @@ export function segmentsWithMarkers(
   const { insertions, ends } = insertionsInto(new Replica(fs, log), outcomes)
 
   const segments = new Map(refilled.map((segment) => [segment.baseOffset, segment]))
-  // The last comes first, so that the positions of the others stay right.
+  // The markers are inserted from last to first, so that the positions of the others stay valid.
   for (const { segment: base, position, bytes } of insertions.toReversed()) {
     const segment = segments.get(base) ?? RefilledSegment.upTo(log, base, ends.get(base) ?? 0)
     segments.set(base, segment)
@@ -56,7 +63,11 @@ export function segmentsWithMarkers(
   }
 }
 
-/** @returns also the byte position after the last batch of each segment, which a torn tail may follow */
+/**
+ * Walks the refilled log, and finds the place of each lost marker.
+ * @returns the insertions, and the byte position after the last batch of each segment, which a torn
+ * tail may follow
+ */
 function insertionsInto(
   log: Replica,
   outcomes: TransactionOutcomes,
@@ -81,7 +92,7 @@ function insertionsInto(
     if (found.kind !== 'batch') continue
     const { view } = found
     outcomes.lostBefore(found).forEach(insert)
-    // Recovery reports a marker that cannot be read.
+    // A marker that cannot be read is skipped here, because the recovery that follows reports it.
     ifIntact(() => {
       outcomes.observe(view)
       if (view.isControl) coordinatorEpochs.set(view.producerId, coordinatorEpochOf(view))

@@ -1,3 +1,8 @@
+/**
+ * Plans the refill of one partition for `recover --from`. It finds the holes of the damaged log,
+ * which are the places where batches are damaged or missing, and chooses batches from other copies
+ * of the partition to fill them.
+ */
 import { basename, dirname, join } from 'node:path'
 import { firstAbove } from '../../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
@@ -19,25 +24,37 @@ import { type Hole, holesOf, isDamage } from './holes.ts'
 import { haveSameRecords, type PlacedBatch, type Replica } from './replica.ts'
 import { type LoneBatch, Survey } from './survey.ts'
 
-/** What other logs can do for one. */
+/**
+ * The repairs that other copies can make to a damaged log, and the damage that they cannot repair.
+ */
 export interface RefillPlan {
-  /** In the order of the log. */
+  /** The replacements for the damaged and missing parts, in the order of the log. */
   readonly fills: readonly Fill[]
+  /** The lost offsets that no other log can supply. */
   readonly lacking: readonly OffsetRange[]
-  /** Batches with a false leader epoch that no other log has. */
+  /** The batches with a wrong leader epoch of which no other log has a correct copy. */
   readonly falseEpochs: readonly PlacedBatch[]
-  /** Gaps between segments that stay although another log has batches there, because they may be on purpose. */
+  /**
+   * The gaps between segments that stay although another log has batches there, because their
+   * offsets may have been removed on purpose.
+   */
   readonly spared: readonly Hole[]
-  /** Why logs were not used, a sentence for each. */
+  /** The reasons why other logs were not used, one sentence for each. */
   readonly problems: readonly string[]
-  /** Every other log is of another partition, or has another history where it is needed. */
+  /**
+   * Whether every other log belongs to another partition, or has a different history where it is
+   * needed.
+   */
   readonly isUnrelated: boolean
   readonly hasTransactions: boolean
-  /** Writes the other files that must be there before the new segments. */
+  /** Writes the side files that must be in place before the new segments are. */
   readonly prepare: (fs: FileSystem) => void
 }
 
-/** Reads the whole log, and the others around its holes. Nothing is changed. */
+/**
+ * Plans the refill of `log` from the logs that the user named. It reads the whole log, and the
+ * others around its holes. Nothing is changed.
+ */
 export function planRefill(
   log: Replica,
   named: readonly Replica[],
@@ -69,7 +86,8 @@ export function planRefill(
     if (fill === undefined && batch.hasFalseEpoch) falseEpochs.push(batch)
     if (fill?.runs.some(({ first }) => first.epoch !== batch.epoch) === true) all.push(fill)
   }
-  // Recovery cuts a tail in place, unless its segment is rewritten anyway.
+  // A torn tail needs no fill, because recovery truncates it in place, unless its segment is
+  // rewritten anyway.
   const rewritten = new Set(
     all.filter(({ runs, isTail }) => runs.length > 0 || !isTail).map(({ segment }) => segment),
   )
@@ -88,7 +106,8 @@ export function planRefill(
       const problem = identityProblem(log, other) ?? filler.problems.get(other)
       return problem === undefined ? [] : `${other.shown} ${problem}`
     }),
-    // A mirror may have an earlier topic of the name, which matters only if the log needs it.
+    // A mirror may have an earlier topic of the same name, which is an error only if the log needs
+    // a repair.
     isUnrelated:
       given.some((other) => !isIntact || !isInMirror(other)) &&
       others.every((other) => isUseless && filler.diverged.has(other)),
@@ -101,7 +120,10 @@ function isInMirror({ fs, dir }: Replica): boolean {
   return fs.exists(join(dirname(dir), MIRROR_NAME))
 }
 
-/** Without `--internal`, a mirror writes its own log of the groups' offsets, which is no copy of the cluster's. */
+/**
+ * Whether `other` is a mirror's own `__consumer_offsets`. Without `--internal`, a mirror writes
+ * that log itself, so it is no copy of the cluster's.
+ */
 function isMirrorsOwn(log: Replica, other: Replica): boolean {
   const { topic } = parsePartitionFolder(basename(other.dir)) ?? {}
   return topic === OFFSETS_TOPIC && other.topicId !== log.topicId && isInMirror(other)
@@ -123,20 +145,29 @@ function firstOf(log: Replica, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedB
   return first
 }
 
-/** Offsets of unknown fate are filled where a source has some, but no source has to have them. */
+/**
+ * Whether a hole can be ignored, because it is not known to be a loss and no source has batches in
+ * it. Such offsets are filled if a source has them, but no source is required to.
+ */
 function isOnlyDoubted(hole: Hole, others: readonly Replica[]): boolean {
   if (hole.absence?.fate !== 'unknown' || hole.end > hole.position) return false
   return others.every((other) => firstOf(other, hole) === undefined)
 }
 
-/** A broker that truncates inside a batch removes all of it, and still closes the log at the offset that it was given. */
+/**
+ * Whether a hole at the log end is only the trace of a truncation inside a batch. A broker then
+ * removes the whole batch, but still closes the log at the offset that it was given.
+ */
 function isCutInBatch(hole: Hole, others: readonly Replica[]): boolean {
   if (hole.where !== 'log-end' || hole.end > hole.position) return false
   const ends = others.flatMap((other) => firstOf(other, hole)?.endOffset ?? [])
   return ends.length > 0 && ends.every((end) => end > hole.to)
 }
 
-/** Whether another log has the batch at other offsets, and none at those that it claims. */
+/**
+ * Whether a batch has a wrong base offset: another log has the same batch at other offsets, and no
+ * log has it at the offsets that it claims.
+ */
 function isMisplaced({ batch, from }: LoneBatch, others: readonly Replica[]): boolean {
   const claimed = others.map((other) =>
     firstOf(other, { from: batch.baseOffset, to: batch.endOffset }),
@@ -152,7 +183,10 @@ function isMisplaced({ batch, from }: LoneBatch, others: readonly Replica[]): bo
   })
 }
 
-/** Replaces a batch by the same one of a log in which nothing speaks against its epoch. */
+/**
+ * Returns a fill that replaces a batch by the same batch from a log in which its leader epoch is
+ * plausible, or undefined if no log has one.
+ */
 function withOthersEpoch(batch: PlacedBatch, others: readonly Replica[]): Fill | undefined {
   const { segment, position, size, baseOffset, endOffset } = batch
   for (const other of others) {

@@ -1,4 +1,8 @@
-/** Plans a partition directory of which nothing is left that would tell its log from another. */
+/**
+ * Plans how `recover --from` rebuilds a partition directory that is gone or emptied. Nothing is
+ * left with which the sources could be compared, so the best source becomes the model, and the
+ * whole log is treated as one hole to fill from it.
+ */
 import { basename, dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../../base/bytes/limits.ts'
 import { highest, lowest } from '../../../base/collections/highest.ts'
@@ -33,10 +37,14 @@ import type { RefillPlan } from './plan.ts'
 import { Replica } from './replica.ts'
 import { Survey } from './survey.ts'
 
-/** Without a metadata log, only the path is known. */
+/** A lost partition directory. Without a metadata log, only its path is known. */
 export type LostDirectory = Pick<LostPartition, 'path'> & Partial<LostPartition>
 
-/** Whether a directory lacks what a repair of its holes starts from, or its rebuilding was interrupted. */
+/**
+ * Whether a directory must be rebuilt as a whole. That is so if it has no segments, and either
+ * lacks the topic id or the leader epochs that filling its holes depends on, or an earlier rebuild
+ * was interrupted.
+ */
 export function needsRebuilding({ fs, dir, hasLog }: PartitionPath): boolean {
   if (hasLog) return false
   if (topicIdIn(fs, dir) === undefined || knownEpochs(fs, dir).length === 0) return true
@@ -44,8 +52,9 @@ export function needsRebuilding({ fs, dir, hasLog }: PartitionPath): boolean {
 }
 
 /**
- * Takes the best source as the model, whose segments and leader epochs the directory gets. The others fill in where it is damaged.
- * Throws LossNotAcceptedError if no source is a copy of the partition.
+ * Takes the best source as the model, whose segments and leader epochs the directory gets. The
+ * other sources fill in where the model is damaged. Throws LossNotAcceptedError if no source is a
+ * copy of the partition.
  */
 export function planRebuild(
   lost: LostDirectory,
@@ -69,7 +78,8 @@ export function planRebuild(
   prepare(overlay)
 
   const log = new Replica(overlay, lost.path)
-  // A mixture of logs that are compacted differently could lack a tombstone and have the value before it.
+  // Only logs that are compacted as far as the model may be mixed with it. Otherwise the result
+  // could lack a tombstone and have the value before it.
   const alike = related.filter(
     (other) =>
       other !== model &&
@@ -96,7 +106,7 @@ export function planRebuild(
     ...fill.lacking,
     ...(to < provenEnd ? [{ firstOffset: to, lastOffset: provenEnd - 1n }] : []),
   ]
-  // Only an empty segment keeps a log end that no batch reaches.
+  // If no batch reaches the log end, an empty last segment is needed to record it.
   const isEndEmpty = model.bases.includes(to) || fill.runs.at(-1)?.endOffset !== to
   const last: Fill[] =
     isEndEmpty && fill.lacking.length === 0
@@ -121,19 +131,20 @@ export function planRebuild(
   return { log, plan: { ...plan, falseEpochs: [], spared: [], isUnrelated: false } }
 }
 
-/** Which offsets the directory gets. */
+/** The model and the range of offsets that a rebuilt directory gets. `to` is excluded. */
 interface Outline {
   readonly model: Replica
-  /** The base offset of its first segment. */
+  /** The base offset of the first segment. */
   readonly from: bigint
   readonly to: bigint
-  /** The end that it had at least. */
+  /** The offset that the lost log is proven to have reached. */
   readonly provenEnd: bigint
-  /** The highest that a checkpoint has. */
+  /** The highest log start offset in the checkpoints of the lost log and its replicas. */
   readonly logStartOffset: bigint
   readonly isTiered: boolean
 }
 
+/** Chooses the model and the range of offsets to copy. Returns undefined if there is no source. */
 function outlineOf(
   { path, election }: LostDirectory,
   { former }: Replica,
@@ -143,7 +154,8 @@ function outlineOf(
 ): Outline | undefined {
   const ownEnd = checkpointedEnd(path)
   const wasClosed = former.root?.cleanShutdown === true
-  // Above its high watermark, a replica that left the ISR may have records that no other one had.
+  // A replica that left the ISR is trusted only up to its high watermark, because above that it may
+  // have records that no other replica had.
   const endOf = (other: Replica): bigint => {
     const { to, damage } = coverage.of(other)
     const isTrusted = other.isr !== 'out' || (wasClosed && to === ownEnd)
@@ -170,10 +182,13 @@ function outlineOf(
     former.logStartOffset,
     ...replicas.map((other) => other.former.logStartOffset),
   )
-  // Retention explains why a replica begins later, but a mirror or a backup may just lack the records.
+  // Retention explains why a replica begins later than the lost log did, but a mirror or a backup
+  // may simply lack the records.
   const isStartProven = former.logStartOffset > 0n && model.isr === 'unknown' && !isTiered
   const start = isStartProven ? logStartOffset : highest(logStartOffset, coverage.of(model).from)
-  // After a crash the checkpoints lag behind what was acknowledged. Compaction keeps a key only with the records that replaced it.
+  // All of the model is copied after a crash, because the checkpoints then lag behind what was
+  // acknowledged. The same holds if the model starts or is compacted beyond the proven end, because
+  // a compacted key survives only in the later records that replaced it.
   const takesAll =
     (!wasClosed && election !== 'ineligible') || highest(start, model.former.cleanedTo) > provenEnd
   const [last] = model.batches(provenEnd - 1n, provenEnd)
@@ -182,7 +197,7 @@ function outlineOf(
   return { model, from, to: highest(from, end), provenEnd, logStartOffset, isTiered }
 }
 
-/** Writes what recovery cannot derive from the batches. */
+/** Writes the side files that recovery cannot derive from the batches. */
 function writeSideFiles(
   fs: FileSystem,
   { dir, epochs }: Replica,
@@ -212,7 +227,10 @@ function writeSideFiles(
     writePartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME), { version: 0, topicId })
 }
 
-/** There are no batches to compare, so the name decides where a topic id is missing. */
+/**
+ * Returns the reason why another log is not a copy of the lost partition, or undefined if it is
+ * one. There are no batches to compare, so the directory name decides if a topic id is missing.
+ */
 function strangerProblem(
   { dir, name }: PartitionPath,
   topicId: string | undefined,

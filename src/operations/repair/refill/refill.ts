@@ -1,3 +1,9 @@
+/**
+ * Carries out `recover --from` for one partition. It writes the segments that the plan
+ * (operations/repair/refill/plan.ts) assembles from the damaged log and its other copies, and then
+ * recovers the log. Like every repair, it runs first in memory and then on the disk
+ * (operations/repair/run.ts).
+ */
 import { join } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
@@ -33,11 +39,11 @@ import { refilledRanges, refillFindings, refuseIncomplete, refuseUnrelated } fro
 import { mendSnapshots } from '../metadata-snapshots.ts'
 
 /**
- * Replaces the damaged and missing batches of a partition by those of other logs, and then recovers it from the first segment that
- * has changed, which rebuilds the files that depend on them.
+ * Replaces the damaged and missing batches of a partition by those of other logs. It then recovers
+ * the partition from the first changed segment on, which rebuilds the side files.
  *
- * Throws, with nothing changed, InvalidInputError if the other logs have another history, LossNotAcceptedError if they cannot fill
- * every hole, and what `recoverPartition` throws.
+ * Throws InvalidInputError if the other logs have a different history, LossNotAcceptedError if they
+ * cannot fill every hole, and the errors of `recoverPartition`. Nothing is changed in these cases.
  */
 export function refillPartition(
   target: RepairTarget,
@@ -52,7 +58,10 @@ export function refillPartition(
   })
 }
 
-/** {@link refillPartition} for a directory that is gone or emptied. It also gets its topic id and its leader epochs. */
+/**
+ * Does the same as {@link refillPartition} for a directory that is gone or emptied. The directory
+ * also gets its topic id and its leader epochs.
+ */
 export function rebuildPartition(
   lost: LostDirectory,
   others: readonly Replica[],
@@ -93,7 +102,7 @@ function carryOut(
   if (!options.dryRun && options.acceptLoss !== true) refuseIncomplete(target, plan)
 
   const verifiedLogs = new VerifiedLogs()
-  // The plan has checked every batch of these.
+  // The plan has already checked every batch of these segments, so recovery need not.
   for (const { baseOffset, size } of segments)
     verifiedLogs.learn(log.logPath(baseOffset), size, size)
   const recoveryPoint = recoveryPointOf(log, segments, options)
@@ -134,7 +143,10 @@ function carryOut(
   return { ...result, refilled: refilledRanges(target, plan), lacking: plan.lacking }
 }
 
-/** Which offsets belong in which file must be certain before one is rewritten. */
+/**
+ * Throws InvalidInputError if the log has renamed segments or an unfinished compaction. It must be
+ * certain which offsets belong in which file before one is rewritten.
+ */
 function refuseUnsettled(
   fs: FileSystem,
   { dir, shown }: RepairTarget,
@@ -164,12 +176,17 @@ function recoveryPointOf(
 ): bigint {
   const usual = options.recoveryPoint ?? rootsRecoveryPoint(options.fs, log.dir)
   if (first === undefined) return usual
-  // Recovery lists only the leader epochs that it meets.
+  // A log without leader epochs is recovered from its start, because recovery records only the
+  // epochs of the batches that it reads.
   if (log.epochs.length === 0) return 0n
   return first.baseOffset < usual ? first.baseOffset : usual
 }
 
-/** An earlier recovery may have listed the false epoch of a batch. The next one lists the right ones from there on. */
+/**
+ * Removes the leader epochs from the first refilled batch on that contradicts them. An earlier
+ * recovery may have recorded the wrong epoch of a damaged batch, and the next one records the right
+ * epochs from there.
+ */
 function dropFalseEpochs(fs: FileSystem, log: Replica, { fills }: RefillPlan): void {
   const batch = fills
     .flatMap(({ runs }) => runs.map(({ first }) => first))
@@ -180,15 +197,19 @@ function dropFalseEpochs(fs: FileSystem, log: Replica, { fills }: RefillPlan): v
   )
 }
 
-/** An empty offset index is right for the old log and for the new one, until recovery rebuilds it. */
+/**
+ * Empties the offset index of a segment whose batches move. An empty index is valid for both the
+ * old and the new segment, until recovery rebuilds it.
+ */
 function emptyStaleIndex(fs: FileSystem, log: Replica, segment: RefilledSegment): void {
   const path = join(log.dir, offsetIndexFileName(segment.baseOffset))
   if (!segment.fitsIndexes && fs.exists(path)) replaceFile(fs, path, new Uint8Array())
 }
 
 /**
- * Writes all segments under names that a loader removes, and then renames them. So a crash leaves each either as it was or repaired.
- * The clean marker stays meanwhile, because without it a broker would truncate the log at damage that is still there.
+ * Writes all segments under temporary names that a loader removes, and then renames them, so that a
+ * crash leaves each segment either unchanged or repaired. The clean shutdown marker stays
+ * meanwhile, because without it a broker would truncate the log at damage that is still there.
  */
 function replaceSegments(
   fs: FileSystem,
@@ -211,13 +232,14 @@ function replaceSegments(
     throw error
   }
   prepare(fs)
-  // Those with gaps come last, because after a crash they would make the other holes look like the work of compaction.
+  // Segments with gaps are renamed last, because after a crash they would make the other holes look
+  // like the work of compaction.
   for (const segment of segments.toSorted(
     (a, b) => Number(b.fitsIndexes) - Number(a.fitsIndexes),
   )) {
     const path = log.logPath(segment.baseOffset)
     emptyStaleIndex(fs, log, segment)
-    // Retention goes by this time where records have none.
+    // The modification time is kept, because retention uses it if the records have no timestamps.
     const modified = fs.stat(path)?.mtimeMs
     if (modified !== undefined) restoreModified(fs, draftOf(segment), modified)
     fs.rename(draftOf(segment), path)

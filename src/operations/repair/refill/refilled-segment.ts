@@ -1,3 +1,7 @@
+/**
+ * Represents a segment that `recover --from` rewrites, as a list of byte ranges from the damaged
+ * log and from its other copies.
+ */
 import { crc32c } from '../../../base/bytes/checksum.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
 import { StorageIoError } from '../../../base/errors.ts'
@@ -11,33 +15,45 @@ import type { Run } from './filling.ts'
 import type { Fill } from './hole-filler.ts'
 import type { Replica } from './replica.ts'
 
-/** Bytes of a `.log` file. */
+/** A range of bytes in an existing `.log` file. */
 interface FilePiece {
   readonly replica: Replica
   readonly segment: bigint
   readonly position: number
   readonly bytes: number
-  /** Absent for those of the log that is repaired, which nobody else may write to. */
+  /**
+   * The CRC-32C that the bytes had when they were checked. It is absent for bytes of the log that
+   * is repaired, to which nobody else may write.
+   */
   readonly crc?: number
-  /** A new batch divides the bytes that `crc` covers, after this piece or before it. */
+  /**
+   * Present if an inserted batch has split the bytes that `crc` covers, and they continue in a
+   * later piece.
+   */
   readonly isContinued?: true
+  /** Present if this piece continues the bytes of an earlier piece, with which it shares `crc`. */
   readonly isRest?: true
-  /** Where they go. */
+  /** The byte position of the piece in the new segment. */
   readonly at: number
 }
 
-/** A batch that no file has. */
+/** A new batch that is in no existing file. */
 interface NewPiece extends Pick<FilePiece, 'bytes' | 'at'> {
   readonly batch: Buffer
 }
 
 type Piece = FilePiece | NewPiece
 
-/** The `.log` file that a segment gets, as pieces of files that exist. So a dry run reads it without keeping it in memory. */
+/**
+ * The new content of a segment's `.log` file, as pieces of existing files. A dry run can therefore
+ * read it without keeping it in memory.
+ */
 export class RefilledSegment implements FileContents {
   readonly baseOffset: bigint
   size = 0
-  /** Its batches are those that its indexes were made for, at the same positions. */
+  /**
+   * Whether the batches are those for which the segment's indexes were made, at the same positions.
+   */
   fitsIndexes = true
   readonly #pieces: Piece[] = []
 
@@ -45,7 +61,10 @@ export class RefilledSegment implements FileContents {
     this.baseOffset = baseOffset
   }
 
-  /** The segments that fills change or create, rising. */
+  /**
+   * Returns the segments that the fills change or create, in offset order. A fill names the batches
+   * that replace one damaged or missing part of the log.
+   */
   static allOf(log: Replica, fills: readonly Fill[]): RefilledSegment[] {
     const segments = new Map<bigint, RefilledSegment>()
     const segmentAt = (base: bigint): RefilledSegment => {
@@ -79,14 +98,14 @@ export class RefilledSegment implements FileContents {
     return [...segments.values()]
   }
 
-  /** A segment as it is, up to a byte position. */
+  /** Returns an unchanged segment of the log, up to the byte position `end`. */
   static upTo(log: Replica, base: bigint, end: number): RefilledSegment {
     const segment = new RefilledSegment(base)
     segment.#add({ replica: log, segment: base, position: 0, bytes: end })
     return segment
   }
 
-  /** Puts a batch between two others. */
+  /** Inserts a batch at a byte position, which must be a boundary between batches. */
   insert(position: number, batch: Buffer): void {
     const pieces = this.#pieces
     const later = pieces.splice(countWhile(pieces.length, (i) => (pieces[i]?.at ?? 0) < position))
@@ -146,7 +165,10 @@ export class RefilledSegment implements FileContents {
     return { read, close: () => current?.file.close() }
   }
 
-  /** Throws StorageIoError if another log has changed since it was checked, as a running broker's may. */
+  /**
+   * Writes the segment to a file. Throws StorageIoError if another log has changed since it was
+   * checked, as that of a running broker may.
+   */
   writeTo(file: OpenFile): void {
     const contents = this.open()
     const buffer = acquireIoBuffer()

@@ -1,3 +1,7 @@
+/**
+ * Compares the damaged bytes of a log with a batch from another copy, so that `recover --from` can
+ * prove that it restores the original batch.
+ */
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import {
   ATTRIBUTES_POSITION,
@@ -16,7 +20,10 @@ import type { PlacedBatch, Replica } from './replica.ts'
 
 const CRC_BYTES = 4
 
-/** The damaged bytes of a hole, which often still show what they were. Close it. */
+/**
+ * The damaged bytes of a hole in a log, which often still show which batch they were. The owner
+ * must call `close`.
+ */
 export class Remains {
   readonly #file: OpenFile | undefined
   readonly #end: number
@@ -26,7 +33,11 @@ export class Remains {
     this.#end = end
   }
 
-  /** Whether the bytes at a position were this batch, or another one at its offset; undefined if they do not tell. They are `cut` if too few are left, which agree. */
+  /**
+   * Compares the damaged bytes at a position with a batch. The result is `same` if they were this
+   * batch, `other` if they were a different batch at the same offset, and `cut` if too few bytes
+   * are left and those agree. It is undefined if the bytes do not show which.
+   */
   compare({ view, size }: PlacedBatch, position: number): 'same' | 'other' | 'cut' | undefined {
     if (this.#file === undefined || position >= this.#end) return undefined
     const left = zeroedBuffer(Math.min(size, this.#end - position))
@@ -37,7 +48,8 @@ export class Remains {
     const crcAt = magic < MAGIC_VALUE_V2 ? LEGACY_CRC_POSITION : CRC_POSITION
     if (agree(crcAt, crcAt + CRC_BYTES) || agree(crcAt + CRC_BYTES, size)) return 'same'
     if (left.length < LOG_OVERHEAD_BYTES) return agree(0, left.length) ? 'cut' : undefined
-    // Damage seldom replaces most of a checksum and spares the fields on both sides of it.
+    // A different checksum between matching fields means a different batch, because damage seldom
+    // replaces most of a checksum and spares the fields on both sides of it.
     const crc = left.subarray(CRC_POSITION, ATTRIBUTES_POSITION)
     const isOther =
       crc.filter((byte, i) => byte !== buffer[CRC_POSITION + i]).length > 2 &&

@@ -1,3 +1,7 @@
+/**
+ * Reads one copy of a partition for `recover --from`, as a sequence of intact batches and damaged
+ * bytes. The damaged log and all its sources are read in this way.
+ */
 import { basename, join } from 'node:path'
 import { closeAfter } from '../../../base/close-after.ts'
 import { countWhile } from '../../../base/collections/count-while.ts'
@@ -24,38 +28,41 @@ import { type BatchPlace, HeaderCheck } from '../../../sources/scan/header-check
 import { PartitionWalk, readOnlyContext } from '../../../sources/scan/partition-walk.ts'
 import type { RepairTarget } from '../result.ts'
 
-/** A batch with the right checksum, and where it lies. */
+/** A batch with a correct checksum, and its place in a log. */
 export interface PlacedBatch {
   readonly kind: 'batch'
   readonly replica: Replica
-  /** The base offset of its segment. */
+  /** The base offset of the batch's segment. */
   readonly segment: bigint
   readonly position: number
   readonly size: number
   readonly baseOffset: bigint
-  /** The offset after it. */
+  /** The offset after the batch's last offset. */
   readonly endOffset: bigint
   readonly crc: number
   readonly epoch: number
   readonly maxTimestamp: bigint
-  /** The batches around it contradict its leader epoch, which no checksum covers. */
+  /** Whether the neighbouring batches contradict the leader epoch, which no checksum covers. */
   readonly hasFalseEpoch: boolean
-  /** Compaction or `erase` has rewritten it. */
+  /** Whether compaction or `erase` has rewritten the batch. */
   readonly isRewritten: boolean
-  /** Valid until the walk continues. */
+  /** The batch itself. It is valid only until the walk continues. */
   readonly view: Batch
 }
 
 /** Bytes of a segment that hold no intact batch. */
 export interface DamagedBytes {
-  /** A `tail` is what a writer leaves that died. */
+  /** A `tail` is the incomplete last write of a writer that crashed. */
   readonly kind: 'damage' | 'tail'
   readonly segment: bigint
   readonly position: number
   readonly end: number
 }
 
-/** One copy of a partition's log, which is only read: the one to be repaired, or that of a replica, a mirror or a backup. */
+/**
+ * One copy of a partition's log: the one to be repaired, or that of a replica, a mirror or a
+ * backup. It is only read.
+ */
 export class Replica implements RepairTarget {
   readonly fs: FileSystem
   readonly dir: string
@@ -65,11 +72,17 @@ export class Replica implements RepairTarget {
   readonly bases: readonly bigint[]
   readonly topicId: string | undefined
   readonly epochs: readonly EpochEntry[]
-  /** Known only for a replica on another node of the cluster. */
+  /**
+   * Whether the copy is in the ISR. That is known only for a replica on another node of the
+   * cluster.
+   */
   readonly isr: IsrMembership
   readonly #context: SegmentContext
   #former: FormerLog | undefined
-  /** Each hole needs a walk, and all share what this has read of the directory. */
+  /**
+   * The check of batch headers against their neighbours. Each hole needs a walk of its own, and all
+   * walks share what this check has read of the directory.
+   */
   #headers: HeaderCheck | undefined
 
   constructor(
@@ -89,6 +102,7 @@ export class Replica implements RepairTarget {
     this.epochs = knownEpochs(fs, dir)
   }
 
+  /** The log as its side files say that it was. */
   get former(): FormerLog {
     return (this.#former ??= new FormerLog(this))
   }
@@ -97,31 +111,44 @@ export class Replica implements RepairTarget {
     return join(this.dir, logFileName(segment))
   }
 
-  /** 0 for a segment that is missing. */
+  /** Returns the size of a segment's `.log` file, or 0 if it is missing. */
   sizeOf(segment: bigint): number {
     return this.fs.stat(this.logPath(segment))?.size ?? 0
   }
 
-  /** The epoch that `leader-epoch-checkpoint` has for an offset. */
+  /**
+   * Returns the epoch that `leader-epoch-checkpoint` has for an offset, or undefined if it has
+   * none.
+   */
   listedEpoch(offset: bigint): number | undefined {
     const { epochs } = this
     const begun = countWhile(epochs.length, (i) => (epochs[i]?.startOffset ?? 0n) <= offset)
     return epochs[begun - 1]?.epoch
   }
 
-  /** Whether the leader epoch of one of its batches agrees with the checkpoint, or without one with the batches around it. */
+  /**
+   * Whether the leader epoch of a batch of this log agrees with the checkpoint, or if that has none
+   * for it, with the neighbouring batches.
+   */
   believesEpoch({ hasFalseEpoch, epoch, baseOffset }: PlacedBatch): boolean {
     if (epoch === NO_PARTITION_LEADER_EPOCH) return true
     const listed = this.listedEpoch(baseOffset)
     return listed === undefined ? !hasFalseEpoch : epoch === listed
   }
 
-  /** The intact batches that have an offset from `from` on and below `to`, without the placeholders of a mirror. */
+  /**
+   * Yields the intact batches that have an offset from `from` up to `to`, which is excluded. It
+   * leaves out placeholders, such as the empty batches that a mirror writes for offsets it has
+   * missed.
+   */
   *batches(from: bigint, to: bigint): Generator<PlacedBatch, void> {
     for (const batch of this.#stored(from, to)) if (!isPlaceholder(batch.view)) yield batch
   }
 
-  /** Whether it is a mirror that has missed some of these offsets. */
+  /**
+   * Whether this log is a mirror that has missed some of these offsets, and has placeholders for
+   * them.
+   */
   hasMissed(from: bigint, to: bigint): boolean {
     for (const { view } of this.#stored(from, to)) if (isPlaceholder(view)) return true
     return false
@@ -137,7 +164,10 @@ export class Replica implements RepairTarget {
     }
   }
 
-  /** All batches and all damage from an offset on. @param misplaced batches that count as damage */
+  /**
+   * Yields all batches and all damage from an offset on.
+   * @param misplaced batches that are known to have wrong offsets, and count as damage
+   */
   *walk(
     startOffset: bigint,
     misplaced: readonly PlacedBatch[] = [],
@@ -176,9 +206,14 @@ export class Replica implements RepairTarget {
     }
   }
 
-  /** Whether the bytes after a batch name the offset that would follow it if it skipped none. They may be damaged otherwise. */
+  /**
+   * Whether the next batch shows that this batch's base offset is wrong, because it begins at the
+   * offset that would follow if this batch began at `expected`. Only the next batch's offset field
+   * is read, so the rest of it may be damaged.
+   */
   #nextContradicts(claim: BatchClaim, { segment, end }: BatchPlace, expected: bigint): boolean {
-    // One flipped bit is the usual cause, and the gaps of a compacted log would cost a read each.
+    // The check is made only if the offsets differ in one bit, which is the usual damage. Otherwise
+    // each gap of a compacted log would cost a read.
     const flipped = claim.baseOffset ^ expected
     if (claim.baseOffset <= expected || (flipped & (flipped - 1n)) !== 0n) return false
     const bytes = zeroedBuffer(SIZE_POSITION)
@@ -190,7 +225,7 @@ export class Replica implements RepairTarget {
 
   #placed(view: Batch, segment: bigint, position: number, headers: HeaderCheck): PlacedBatch {
     const { sizeInBytes: size, count, lastOffset } = view
-    // A compressed message of magic 0 or 1 has to be decompressed for its first offset.
+    // A compressed message of magic 0 or 1 must be decompressed to find its first offset.
     const baseOffset =
       count === undefined ? (ifIntact(() => view.baseOffset) ?? lastOffset) : view.baseOffset
     const lacksRecords = count !== undefined && count <= Number(lastOffset - baseOffset)

@@ -1,4 +1,7 @@
-/** What a refill tells its user. */
+/**
+ * Turns the plan of `recover --from` into the findings of its result, and into the errors with
+ * which it refuses an incomplete or unrelated repair.
+ */
 import { join } from 'node:path'
 import { InvalidInputError, LossNotAcceptedError } from '../../../base/errors.ts'
 import { shortList } from '../../../base/text/short-list.ts'
@@ -7,8 +10,13 @@ import { type OffsetRange, OffsetSet } from '../offset-set.ts'
 import type { RefilledRange, RepairFinding, RepairTarget } from '../result.ts'
 import type { RefillPlan } from './plan.ts'
 
+/** The maximum number of offset ranges that one message lists. */
 const MAX_NAMED = 10
 
+/**
+ * Returns the ranges of batches that the plan copies. Adjacent ranges with the same source and
+ * segment are merged.
+ */
 export function refilledRanges({ shown }: RepairTarget, { fills }: RefillPlan): RefilledRange[] {
   const ranges: RefilledRange[] = []
   for (const { segment, first, endOffset, bytes } of fills.flatMap(({ runs }) => runs)) {
@@ -101,6 +109,7 @@ export function refuseIncomplete({ shown }: RepairTarget, plan: RefillPlan): voi
   )
 }
 
+/** Returns a clause for each kind of damage that the plan cannot repair. */
 function shortfalls({ lacking, falseEpochs }: RefillPlan): string[] {
   const doubted = falseEpochs.map(({ baseOffset, endOffset }) => ({
     firstOffset: baseOffset,

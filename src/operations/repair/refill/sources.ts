@@ -1,3 +1,8 @@
+/**
+ * The entry of `recover --from`, which refills damaged partitions: it replaces their damaged and
+ * missing batches by those of other copies, such as replicas, mirrors and backups. This file
+ * matches each partition with its copies, and operations/repair/refill/refill.ts repairs it.
+ */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { topicIdIn } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
@@ -12,9 +17,11 @@ import { rebuildPartition, refillPartition } from './refill.ts'
 import { Replica } from './replica.ts'
 
 /**
- * Repairs each partition of `source` from its copies in `from`, of a cluster from all its other replicas. `source` needs `takesLost`.
+ * Repairs each partition of `source` from its copies in `from`. If `from` is a cluster, all other
+ * replicas are used. `source` must have been opened with `takesLost`, so that it accepts the paths
+ * of lost directories.
  *
- * Throws InvalidArgumentError if `from` has a copy of none of them.
+ * Throws InvalidArgumentError if `from` has a copy of none of the partitions.
  */
 export function refillEach(
   source: Source,
@@ -26,7 +33,8 @@ export function refillEach(
   const all = [...new Map(found.map((each) => [each.dir, each])).values()]
   const byName = Map.groupBy(all, nameOf)
   const cluster = new ClusterView(source, from)
-  // A broker fetches a replica again that is not in sync, so it is no fault if no source has it.
+  // A lost replica that was not in sync is skipped if no source has it, because its broker will
+  // fetch it again.
   const lost = cluster
     .lostDirectories()
     .filter(({ path, election }) => election !== 'ineligible' || byName.has(nameOf(path)))
@@ -41,7 +49,8 @@ export function refillEach(
   )
   const copiesOf = (target: PartitionPath): readonly PartitionPath[] => {
     if (targets.length > 1) return byName.get(nameOf(target)) ?? []
-    // A copy may have any name, and then its batches decide.
+    // With a single target, a copy may have any name. Its batches then decide whether it is the
+    // same log.
     const topicId = target.partition < 0 ? topicIdIn(target.fs, target.dir) : undefined
     return all.filter(
       (each) =>

@@ -1,46 +1,72 @@
+/**
+ * Walks a whole log once for `recover --from`, and lists the places where batches may be damaged,
+ * missing or mislabelled. operations/repair/refill/holes.ts then decides which of these gaps are
+ * losses.
+ */
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { isPlaceholder } from '../../../records/placeholder.ts'
 import type { DamagedBytes, PlacedBatch, Replica } from './replica.ts'
 
+/** The number of batches after a change of the leader epoch whose epochs are checked. */
 const MAX_DOUBTED_RUN = 16
 
-/** A place between two intact batches, in one segment or after it, that may have held others. */
+/**
+ * A place between two intact batches, inside a segment or after it, that may have held other
+ * batches.
+ */
 export interface Gap {
   readonly segment: bigint
-  /** The damaged bytes in the segment; there may be none. */
+  /**
+   * The byte position at which the damaged bytes begin in the segment. They reach up to `end`,
+   * which equals `position` if there are none.
+   */
   readonly position: number
   readonly end: number
-  /** The first offset that can be missing. */
+  /** The first offset that may be missing. */
   readonly from: bigint
-  /** The offset after the last one; the largest int64 at the log end. */
+  /** The offset after the last one that may be missing. At the log end it is the largest int64. */
   readonly to: bigint
-  /** Only `inside` a segment is it certain how many bytes are missing. */
+  /** The place of the gap. The number of missing bytes is certain only `inside` a segment. */
   readonly where: 'inside' | 'segment-end' | 'log-end'
-  /** The bytes are what a writer leaves that died. */
+  /** Whether the bytes are the incomplete last write of a writer that crashed. */
   readonly isTail: boolean
-  /** The nearest intact batches, in whatever segment. */
+  /**
+   * The nearest intact batch before the gap, in any segment. `after` is the nearest one after it.
+   */
   readonly before: PlacedBatch | undefined
   after: PlacedBatch | undefined
-  /** The rest of the segment is markers that an earlier repair has put in the place of lost ones. */
+  /**
+   * Whether the rest of the segment consists of markers that an earlier repair has put in place of
+   * lost ones.
+   */
   readonly hasPlaceholders?: boolean
 }
 
-/** A batch next to a gap, whose offsets adjoin no other batch. Nothing in its own log would show that they are false. */
+/**
+ * A batch next to a gap, whose offsets adjoin those of no other batch. If its offsets were wrong,
+ * nothing in its own log would show that.
+ */
 export interface LoneBatch {
   readonly batch: PlacedBatch
-  /** The offset after the batch before it. */
+  /** The offset after the previous batch. */
   readonly from: bigint
 }
 
-/** What one walk over a whole log finds. */
+/** The findings of one walk over a whole log, which the constructor makes. */
 export class Survey {
-  /** In order. The log end is the last one, whether anything is missing there or not. */
+  /**
+   * The gaps in log order. The last one is always the log end, whether or not anything is missing
+   * there.
+   */
   readonly gaps: Gap[] = []
   readonly loneBatches: LoneBatch[] = []
-  /** Batches whose leader epoch may be false. */
+  /** The batches whose leader epoch may be wrong. */
   readonly doubtedEpochs = new Set<PlacedBatch>()
   first: PlacedBatch | undefined
-  /** The last segment from within which compaction or `erase` has removed records. */
+  /**
+   * The base offset of the last segment from within which compaction or `erase` has removed
+   * records.
+   */
   lastRewritten: bigint | undefined
   hasTransactions = false
   readonly #log: Replica
@@ -48,15 +74,15 @@ export class Survey {
   #last: PlacedBatch | undefined
   /** The last batch, apart from markers that replace lost ones. */
   #lastOriginal: PlacedBatch | undefined
-  /** The epoch that the checkpoint has for the last batch. */
+  /** The epoch that `leader-epoch-checkpoint` has for the last batch. */
   #listed: number | undefined
   #sinceChange = 0
   #lone: LoneBatch | undefined
   #damage: DamagedBytes | undefined
-  /** So many gaps know the batch after them. */
+  /** The number of gaps whose `after` has been set. */
   #closed = 0
 
-  /** @param misplaced batches that count as damage */
+  /** @param misplaced batches that are known to have wrong offsets, and count as damage */
   constructor(log: Replica, misplaced: readonly PlacedBatch[] = []) {
     this.#log = log
     for (const found of log.walk(0n, misplaced)) {
@@ -102,7 +128,10 @@ export class Survey {
     }
   }
 
-  /** Only the first batches after a change are looked at, because a wrong checkpoint contradicts every batch. */
+  /**
+   * Notes a batch whose leader epoch is doubtful. Only the first batches after a change are
+   * examined, because a wrong checkpoint would contradict every batch.
+   */
   #checkEpoch(batch: PlacedBatch): void {
     const last = this.#last
     const listed = this.#log.listedEpoch(batch.baseOffset)
