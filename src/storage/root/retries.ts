@@ -22,14 +22,11 @@ import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 const FIRST_RETRY_MS = 4000n
 const LAST_RETRY_MS = 60_000n
 
-/**
- * The segments of failed logs that another process has moved, removed or truncated. They must be
- * back before the log is reopened.
- */
+/** The schedule and the running attempts for reopening failed logs, by `topic-partition`. */
 export class Retries {
   /**
-   * The segment files that were removed or replaced under an open log. They must be back before
-   * that log is reopened.
+   * The segments of failed logs that another process has moved, removed or truncated. They must be
+   * back before the log is reopened.
    */
   readonly displaced = new Map<string, DisplacedSegments>()
   readonly #next = new Map<string, { readonly at: bigint; readonly delayMs: bigint }>()
