@@ -1,3 +1,8 @@
+/**
+ * Lets worker threads verify whole partitions ahead of the main walk of `verify`
+ * (operations/verify/run.ts). The main walk takes their results in its own order, so the findings
+ * are the same with any number of threads.
+ */
 import assert from 'node:assert/strict'
 import type { Task } from '../../base/platform/work-ahead.ts'
 import { FindingReporter, isAtLeast, type UnprovenFinding } from '../../sources/finding.ts'
@@ -11,16 +16,22 @@ import {
   verifyPartition,
 } from './partition.ts'
 
-/** About the memory that a finding takes, with its message and its cure. */
+/** A rough estimate of the memory that one finding takes, with its message and its remedy. */
 const FINDING_BYTES = 1500
 
-/** The totals of a partition and everything that was found in it, in order: plain data that threads can hand over. */
+/**
+ * The totals of a verified partition and all its findings in order. It is plain data, so that a
+ * worker can send it.
+ */
 export interface PartitionOutcome {
   readonly report: PartitionReport
   readonly findings: readonly UnprovenFinding[]
 }
 
-/** Where a walk has found something wrong; undefined if nowhere. */
+/**
+ * Returns a key that lists the code and place of every warning and error, or undefined if there is
+ * none. Two walks that found the same faults have the same key.
+ */
 export function faultOf({ findings }: PartitionOutcome): string | undefined {
   const wrong = findings
     .map(({ finding }) => finding)
@@ -30,13 +41,19 @@ export function faultOf({ findings }: PartitionOutcome): string | undefined {
     : wrong.map(({ code, file, position }) => `${code} ${file} ${position}`).join()
 }
 
-/** What other threads know before the walk gets there. */
+/** The results that worker threads have computed before the main walk needs them. */
 export interface VerifyAhead extends SegmentsAhead {
-  /** Yields while a worker has the partition. Returns undefined if the walk has to do it itself. */
+  /**
+   * Waits for a worker's result for a partition, and yields its progress in bytes meanwhile.
+   * Returns undefined if the main walk must verify the partition itself.
+   */
   partition(dir: string): Generator<number, PartitionOutcome | undefined, void>
 }
 
-/** The task of a worker. It leaves a partition to the walk if a broker has changed it meanwhile. */
+/**
+ * Returns the task with which a worker verifies the partition at an index. The task has no result
+ * if a broker has changed the partition meanwhile, which leaves it to the main walk.
+ */
 export function partitionChecker(partitions: readonly PartitionTask[]): Task<PartitionOutcome> {
   return (index, onProgress) => {
     const task = partitions[index]

@@ -1,3 +1,8 @@
+/**
+ * The checks that `verify` adds for sources in buckets and archives. These are mounted, so that
+ * their segments can be verified like files on a disk (storage/files/mounts.ts). This file checks
+ * the remote objects that such a walk does not see, and rewrites findings to name the objects.
+ */
 import { resolve } from 'node:path'
 import { segmentsOf } from '../../sources/tiered/bucket.ts'
 import { validEnd } from '../../sources/tiered/chain.ts'
@@ -16,9 +21,10 @@ export interface BucketCheckOptions {
   readonly onFinding: (finding: Finding) => void
 }
 
-/** What `verify` adds for buckets and archives. */
+/** The additional steps of `verify` for buckets and archives. */
 export interface BucketChecks {
   verify(options: BucketCheckOptions): Generator<number, void, void>
+  /** Returns the finding with the names that the user knows, in place of the mounted paths. */
   shown(finding: Finding): Finding
 }
 
@@ -30,9 +36,10 @@ export function bucketChecks(mounted: MountedPaths): BucketChecks {
 }
 
 /**
- * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has all its objects, the segments that
- * the log does not use whole, and objects that nothing needs. Then it reports the links in archives, and the damage that all reading has
- * met. Call it after that walk.
+ * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has
+ * all its objects, the segments that the log uses only in part, and the objects that nothing needs.
+ * It then reports the symbolic links in archives, and the damage that any read has found. Call it
+ * after that walk.
  */
 function* verifyBuckets(
   mounted: MountedPaths,
@@ -77,7 +84,10 @@ function* verifyBuckets(
   reporter.flush()
 }
 
-/** A finding in a file of a remote segment names its object, and no command that would repair the file. */
+/**
+ * Rewrites a finding for display. A finding in a file of a remote segment gets the name of its
+ * object, and loses its hint, because no command can repair that file.
+ */
 function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
   const object = mounted.objectOf(finding.file)
   const { hint, ...others } = finding
@@ -89,7 +99,10 @@ function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
   }
 }
 
-/** Of a segment that is not in the chain. Undefined if it should be, or will be when its local copy is deleted. */
+/**
+ * Returns the reason why a remote segment that is not part of the log is unused. Returns undefined
+ * if it should be part of the log, or will be once its local copy is deleted.
+ */
 function whyUnused(
   view: PartitionView,
   segment: RemoteSegment,
@@ -118,7 +131,7 @@ function whyUnused(
   return end > endOffset ? undefined : `other segments have ${offsets} too`
 }
 
-/** Walks a segment by itself, with its indexes. */
+/** Verifies one remote segment with its indexes, apart from the rest of its log. */
 function* verifyAlone(
   segment: RemoteSegment,
   partitionDir: string,
@@ -136,7 +149,10 @@ function* verifyAlone(
   while (walk.next().done !== true) yield 0
 }
 
-/** Only the metadata log knows all topics of a cluster. */
+/**
+ * Reports the objects of topics that the metadata log does not know. Only that log knows all topics
+ * of a cluster, so nothing is reported without it.
+ */
 function reportOtherTopics(
   { remote }: MountedPaths,
   { node }: TieredPartitions,

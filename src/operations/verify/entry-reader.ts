@@ -4,23 +4,27 @@ import { type OpenFile, usedSlots } from '../../storage/index.ts'
 const CHUNK_ENTRIES = 5000
 
 /**
- * The entries of an index file in order, one ahead: `current` and `next` are raw bytes and where they lie. Reads the file through one
- * small buffer, whatever its size; unused slots of zeros at the end are left out.
+ * Gives the checks of `verify` access to the raw entries of an index file, by number. It reads the
+ * file through one small buffer, whatever its size. The unused slots of zeros at the end do not
+ * count as entries.
  */
 export class IndexEntries {
   readonly file: OpenFile
   readonly entryBytes: number
-  /** Bytes of the file when it was opened. */
+  /** The size of the file when it was opened, in bytes. */
   readonly size: number
-  /** Entries without the zero slots at the end. */
+  /** The number of entries, without the zeroed slots at the end. */
   readonly count: number
-  /** Slots of zeros at the end. */
+  /** The number of zeroed slots at the end. */
   readonly zeroSlots: number
   readonly #chunk: Buffer
   #chunkFirst = 0
   #chunkCount = 0
 
-  /** @param options.mayBeZero a lone entry of zeros is in use: timestamp 0 at the base offset */
+  /**
+   * @param options.mayBeZero whether a single slot of zeros counts as an entry. In a time index it
+   * means timestamp 0 at the base offset.
+   */
   constructor(
     file: OpenFile,
     entryBytes: number,
@@ -37,28 +41,31 @@ export class IndexEntries {
     this.zeroSlots = slots - this.count
   }
 
-  /** Bytes after the last whole slot. */
+  /** The number of bytes after the last whole slot. */
   get partialBytes(): number {
     return this.size % this.entryBytes
   }
 
-  /** Entry `n` as bytes, valid until the next call; calls move forward, or a few entries back. */
+  /**
+   * Returns the bytes of entry `n`, which are valid until the next call. The buffer is efficient
+   * for calls that move forward, or at most two entries back.
+   */
   entry(n: number): Buffer {
     const at = this.#locate(n)
     return this.#chunk.subarray(at, at + this.entryBytes)
   }
 
-  /** The int32 at byte `at` of entry `n`; cheaper than {@link entry}. */
+  /** Returns the int32 at byte `at` of entry `n`. It is cheaper than {@link entry}. */
   int32(n: number, at: number): number {
     return this.#chunk.readInt32BE(this.#locate(n) + at)
   }
 
-  /** The int64 at byte `at` of entry `n`. */
+  /** Returns the int64 at byte `at` of entry `n`. */
   int64(n: number, at: number): bigint {
     return int64At(this.#chunk, this.#locate(n) + at)
   }
 
-  /** Has entry `n` in the chunk and returns where it begins there. */
+  /** Loads entry `n` into the buffer if necessary, and returns its position there. */
   #locate(n: number): number {
     if (n < this.#chunkFirst || n >= this.#chunkFirst + this.#chunkCount) this.#load(n)
     return (n - this.#chunkFirst) * this.entryBytes

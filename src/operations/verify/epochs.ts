@@ -21,7 +21,10 @@ import type { SoundBatch } from './log.ts'
 
 const MAX_CANONICAL_BYTES = 16 * 1024 * 1024
 
-/** Recovery takes epochs only from the batches that it reads. */
+/**
+ * The remedy for an epoch that the checkpoint lacks. Recovery takes epochs only from the batches
+ * that it reads, so it must start at offset 0.
+ */
 const RECOVER_ALL: Cure = {
   ...advice`${kafkats('recover', { flags: ['--recovery-point', '0'] })} repairs it`,
   by: 'recover',
@@ -30,16 +33,21 @@ const DROPPED_HINT =
   'a later leader had a lower epoch and dropped this one from the file, which no repair can change; the records are intact'
 
 /**
- * Holds `leader-epoch-checkpoint` against the leader epochs in the batches while they pass. An unreadable file is
- * reported and then not checked against anything.
+ * Checks a partition's `leader-epoch-checkpoint` against the leader epochs of its batches, for
+ * `verify`. Call `batch` for each intact batch in order, and then `end`. An unreadable file is
+ * reported, and is then not compared with anything.
  */
 export class EpochCheck {
   readonly #path: string
   readonly #reporter: FindingReporter
-  /** Undefined if the file is absent or cannot be read. */
+  /** The entries of the checkpoint, or undefined if the file is absent or cannot be read. */
   #entries: readonly EpochEntry[] | undefined
   readonly #isMissing: boolean
+  /** The index of the entry that covers the last batch, or -1 before the first entry. */
   #current = -1
+  /**
+   * The epoch that was last reported as a mismatch, so that a run of such batches is reported once.
+   */
   #lastWrong: number | undefined
   #seen = false
 
@@ -71,7 +79,7 @@ export class EpochCheck {
     })
     const bytes = fileSystem.readFile(this.#path, MAX_CANONICAL_BYTES)
     const written = encodeCheckpoint(entries.map(({ epoch, startOffset }) => [epoch, startOffset]))
-    // Kafka ends lines as its platform does, so with CR LF on Windows.
+    // Kafka ends lines as its platform does, which is CR LF on Windows.
     const text = written.toString('latin1')
     if (!['', text, text.replaceAll('\n', '\r\n')].includes(bytes.toString('latin1'))) {
       this.#reporter.report(
@@ -84,7 +92,10 @@ export class EpochCheck {
     return entries
   }
 
-  /** What Kafka keeps of the lines: one that does not rise removes those before it that it contradicts. */
+  /**
+   * Returns the entries that Kafka keeps when it loads the file. An entry that does not increase
+   * removes the earlier ones that it contradicts, which is reported.
+   */
   #rising(entries: readonly EpochEntry[]): readonly EpochEntry[] {
     const kept: EpochEntry[] = []
     for (const entry of entries) {
@@ -120,7 +131,8 @@ export class EpochCheck {
       next = entries[this.#current + 1]
     }
     const current = entries[this.#current]
-    // Below the first entry's start lies what was before the log start.
+    // A batch before the first entry lies below the log start, for which the checkpoint has no
+    // epochs.
     const first = entries[0]
     if (current === undefined && first !== undefined && epoch <= first.epoch) return
     if (current?.epoch === epoch || this.#lastWrong === epoch) {
@@ -148,8 +160,9 @@ export class EpochCheck {
   }
 
   /**
-   * The log has ended.
-   * @param end the log's end offset, and the magic of its newest batch; `start` what the log start can be at most
+   * Makes the checks that need the end of the log.
+   * @param end `start` is the highest offset that the log start can have, and `lastMagic` the magic
+   * of the newest batch
    */
   end(end: {
     readonly start: bigint

@@ -1,3 +1,7 @@
+/**
+ * The first step of verifying a partition: lists its directory, groups the files into segments, and
+ * reports the files that do not belong there.
+ */
 import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -29,7 +33,10 @@ import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { reportUnchecked } from './unchecked.ts'
 import { hasWindowsShell } from '../../base/platform/user.ts'
 
-/** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
+/**
+ * The files that are no part of a log, but are expected in a partition directory: a KRaft quorum's
+ * state, and the files of kafkats.
+ */
 const KNOWN_NAMES = new Set([
   'quorum-state',
   PARTITION_LOCK_NAME,
@@ -37,7 +44,7 @@ const KNOWN_NAMES = new Set([
   `${OWN_CHECKPOINT_NAME}.tmp`,
 ])
 
-/** A segment's files; an index is undefined if its file is absent. */
+/** The paths of a segment's files, and whether each index exists. */
 export interface SegmentFiles {
   readonly baseOffset: bigint
   readonly log: string
@@ -49,21 +56,30 @@ export interface SegmentFiles {
   readonly hasTxnIndex: boolean
 }
 
-/** What a partition directory holds, as paths. */
+/** The segments and snapshots that a partition directory holds. */
 export interface PartitionFiles {
-  /** By base offset. */
+  /** The segments in offset order. */
   readonly segments: readonly SegmentFiles[]
-  /** Offsets of the snapshots, rising. */
+  /** The offsets of the producer snapshots, in ascending order. */
   readonly snapshots: readonly bigint[]
-  /** The directory has nothing but another of its name with the files that belong here, as a copy into a directory that exists leaves it. */
+  /**
+   * Whether the partition's files are one level too deep, in a subdirectory of the same name.
+   * Copying a partition into a directory that already exists has that result.
+   */
   readonly isTooDeep: boolean
-  /** How many files of macOS keep a broker from loading the partition: a copy has one beside each file. */
+  /**
+   * The number of macOS metadata files that keep a broker from loading the partition. A copy made
+   * on macOS has one beside each file.
+   */
   readonly macOsFiles: number
 }
 
 const INDEX_KINDS: readonly PartitionFileKind[] = ['offset-index', 'time-index', 'txn-index']
 
-/** Sorts the files of a partition directory and reports what does not belong there. It opens files only to judge an index without a log. */
+/**
+ * Classifies the files of a partition directory, and reports those that do not belong there. It
+ * opens files only to judge an index that has no `.log` file.
+ */
 export function listPartition(
   fileSystem: FileSystem,
   dir: string,
@@ -136,7 +152,8 @@ export function listPartition(
       reportUnchecked(fileSystem, below, reporter)
     }
   }
-  // A broker removes the files of a deleted partition in any order.
+  // A broker removes the files of a deleted partition in any order, so an index without its log
+  // shows no loss there.
   const isDeleted = parsePartitionFolder(basename(resolve(dir)))?.suffix === '-delete'
   let missing: MissingOffsets | undefined
   let isAnyGzipped: boolean | undefined
@@ -175,7 +192,10 @@ export function listPartition(
   return { segments, snapshots: snapshots.sort(byOffset), isTooDeep, macOsFiles }
 }
 
-/** False also for the empty log that a broker creates in a directory without one. */
+/**
+ * Whether any of these segments has bytes. The result is false for the empty log that a broker
+ * creates in a directory without one.
+ */
 function hasRecords(fileSystem: FileSystem, dir: string, logs: ReadonlySet<bigint>): boolean {
   return [...logs].some((base) => fileSystem.stat(join(dir, logFileName(base)))?.size !== 0)
 }
@@ -226,7 +246,10 @@ function reportUnknown(
   }
 }
 
-/** The files of a segment; if there are only `.swap` files, those, as recovery would rename them. */
+/**
+ * Returns the files of a segment. If it exists only as `.swap` files, those are used, because
+ * recovery would rename them.
+ */
 function segmentFiles(
   dir: string,
   baseOffset: bigint,

@@ -1,4 +1,7 @@
-/** Tells whether the disk of a log directory is full. Nothing else can be repaired until there is room. */
+/**
+ * Finds the log directories whose disk is full, so that `verify` reports that first. Nothing else
+ * can be repaired until there is room.
+ */
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
@@ -10,14 +13,20 @@ import { verifiedNodes } from './nodes.ts'
 
 /** The log directories of one node whose disks are full. */
 export interface FullDisk {
-  /** As the user would write them. */
+  /** The display paths of the log directories, as the user would write them. */
   readonly roots: readonly string[]
   readonly message: string
-  /** The arguments of the dry run that shows what can be freed. `retain` needs all log directories of the node. */
+  /**
+   * The arguments of the `retain` dry run that shows what can be freed. They name all log
+   * directories of the node, because `retain` needs them.
+   */
   readonly retainWords: readonly string[]
 }
 
-/** One for each node of the named log directories, or of those around the named partitions, that has a full disk. */
+/**
+ * Returns an entry for each node that has a full disk, among the named log directories and those
+ * that contain the named partitions.
+ */
 export function findFullDisks(source: Source): readonly FullDisk[] {
   if (source.mounts !== undefined) return []
   const all = [...new Set(source.named.flatMap((found) => logDirectoryOf(source, found) ?? []))]
@@ -31,7 +40,7 @@ export function findFullDisks(source: Source): readonly FullDisk[] {
   })
 }
 
-/** What the dry run of {@link FullDisk.retainWords} does. */
+/** The words that explain the dry run of {@link FullDisk.retainArguments} in a hint. */
 export const RETAIN_PURPOSE =
   "shows what the topics' limits free, or a limit that you give with --config"
 
@@ -39,7 +48,10 @@ export function fullDiskHint({ retainWords }: FullDisk): string {
   return `"kafkats ${retainWords.map(shellQuoted).join(' ')}" ${RETAIN_PURPOSE}`
 }
 
-/** Replaces a cure that runs a command on a full disk, because that would fail. */
+/**
+ * Returns the remedy (`cure`) of a finding, unless it runs a command on a full disk, which would
+ * fail. It is then replaced by the advice to free space.
+ */
 export function cureWithRoom(
   full: readonly FullDisk[],
   { file }: Finding,

@@ -1,3 +1,8 @@
+/**
+ * Checks the indexes of a single segment for the commands `dump` and `dump-index`. It runs the same
+ * checks as `verify`, and sorts the findings by index and entry, so that they can be shown beside
+ * the entries.
+ */
 import { closeAfter } from '../../base/close-after.ts'
 import type { IndexType, SegmentIndex } from '../../sources/locate/segment-index.ts'
 import { memoized, weaklyMemoized } from '../../base/collections/memoized.ts'
@@ -22,12 +27,17 @@ import { ProducerReplay } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 
-/** Something wrong with an index, with one of its entries, or with the log that they are checked against. */
+/**
+ * A problem with an index, with one of its entries, or with the `.log` file that they are checked
+ * against.
+ */
 export interface IndexProblem {
   readonly code: FindingCode
   readonly type: IndexType | 'log'
   readonly file: string
-  /** Number of the entry from 0; absent if the problem is about the file. */
+  /**
+   * The number of the entry, counted from 0. It is absent if the problem concerns the whole file.
+   */
   readonly entry?: number
   readonly message: string
 }
@@ -35,15 +45,21 @@ export interface IndexProblem {
 export interface IndexCheck {
   readonly problems: readonly IndexProblem[]
   readonly problemCount: number
-  /** What is legal and worth knowing, such as entries that older brokers wrote. */
+  /**
+   * Messages about things that are legal but worth knowing, such as entries in the form of older
+   * brokers.
+   */
   readonly notes: readonly string[]
-  /** Entries compared with the log. */
+  /** The number of entries that were compared with the log. */
   readonly checkedEntries: number
-  /** By index: the first entry whose problems may have been left out, because there are too many. */
+  /**
+   * For each index with too many problems to list, the first entry whose problems may have been
+   * left out.
+   */
   readonly unlistedFrom: Readonly<Partial<Record<IndexType, number>>>
 }
 
-/** At most this many problems of a kind in one index are listed. */
+/** The maximum number of problems of one kind that are listed for one index. */
 const MAX_PER_KIND = 10_000
 
 const ENTRY_BYTES: Readonly<Record<IndexType, number>> = {
@@ -53,9 +69,9 @@ const ENTRY_BYTES: Readonly<Record<IndexType, number>> = {
 }
 
 /**
- * Checks the indexes of one segment against its log, with the walk and the findings of `verify`. Problems are the findings
- * about these indexes that are at least warnings, and those about the log that are errors. Snapshots are read for the
- * transactions that were open when the segment began.
+ * Checks the indexes of one segment against its `.log` file. The problems are the warnings and
+ * errors about these indexes, and the errors about the `.log` file. The producer snapshot is read
+ * to learn which transactions were open when the segment began.
  */
 export function checkIndexes(
   fs: FileSystem,
@@ -105,7 +121,10 @@ function walk(fs: FileSystem, segment: SegmentFiles, reporter: FindingReporter):
   })
 }
 
-/** Producers and transactions as they are where the segment begins; what they do wrong is not a matter of its indexes. */
+/**
+ * Returns the state of producers and transactions at the start of the segment. Its findings are
+ * discarded, because faults of producers do not concern the indexes.
+ */
 function replayFrom(fs: FileSystem, { folder, baseOffset, suffix }: SegmentFiles): ProducerReplay {
   const silent = new FindingReporter(() => undefined)
   const replay = new ProducerReplay({
@@ -120,7 +139,10 @@ function replayFrom(fs: FileSystem, { folder, baseOffset, suffix }: SegmentFiles
   return replay
 }
 
-/** All segments of one listing share what the check reads of their directory. */
+/**
+ * The header check of each partition directory in a listing. All its segments share what the check
+ * reads of the directory.
+ */
 const checkOfListing = weaklyMemoized((fs: PartitionListing) =>
   memoized((folder: string) => HeaderCheck.ofPartition(fs, folder)),
 )
@@ -135,7 +157,7 @@ function headerCheckOf(
     : HeaderCheck.ofPartition(fs, folder)
 }
 
-/** Findings as problems and notes. */
+/** Collects the findings about one segment, and sorts them into problems and notes. */
 class Collected {
   readonly #types: ReadonlyMap<string, IndexType | 'log'>
   readonly #problems: IndexProblem[] = []
@@ -179,5 +201,8 @@ class Collected {
   }
 }
 
-/** Their position is where the entries end. */
+/**
+ * The findings that concern a whole index, although they have a position. That position is where
+ * the entries end.
+ */
 const ABOUT_THE_FILE: readonly FindingCode[] = ['I2-partial-entry', 'I3-zero-tail']

@@ -1,3 +1,9 @@
+/**
+ * The innermost step of `verify`: reads one `.log` file and checks each batch's checksum, header,
+ * offsets and leader epoch, and with `deep` its records. It continues after damage, and reports
+ * which bytes and offsets are lost. A `LogVisitor` receives each batch, so that the indexes and the
+ * producer state are checked in the same pass (operations/verify/segment.ts).
+ */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { type Batch, NO_PARTITION_LEADER_EPOCH } from '../../records/batch.ts'
@@ -38,13 +44,16 @@ import {
 import type { PartitionWatcher } from './watcher.ts'
 
 const MAX_OFFSET = 0x7fffffffffffffffn
-/** Of a key and a value that are both null. */
+/** The size of the two length fields, for key and value, that every message of magic 0 or 1 has. */
 const LEGACY_LENGTHS_BYTES = 8
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
-/** Kafka writes no control batch larger than this. */
+/** The largest control batch that is read and checked. Kafka writes none that is larger. */
 const MAX_CONTROL_BYTES = 1024 * 1024
 const OFFSET_BYTES = 8
-/** What a problem of a whole header is called; the others are named after what is lost. */
+/**
+ * The finding codes for faults in a complete header. Other problems are reported by the range of
+ * bytes that is lost.
+ */
 const PROBLEM_CODES: Readonly<Partial<Record<LogProblem['kind'], FindingCode>>> = {
   size: 'L3-batch-too-small',
   magic: 'L2-unknown-magic',
@@ -58,75 +67,97 @@ const OFFSET_CODES: Readonly<Record<OffsetProblem['kind'], FindingCode>> = {
   contradicted: 'L7-offsets-not-rising',
 }
 
-/** A batch with a right checksum, and the offsets to go by. */
+/**
+ * A batch with a correct checksum and plausible offsets, with the values that the further checks
+ * should use.
+ */
 export interface SoundBatch {
   readonly batch: Batch
   readonly position: number
-  /** For a compressed message of magic 0 or 1 the lowest it can be. */
+  /**
+   * The first offset. For a compressed message of magic 0 or 1, it is the lowest value that this
+   * can have.
+   */
   readonly baseOffset: bigint
   readonly lastOffset: bigint
-  /** After `lastOffset`. */
+  /** The offset after `lastOffset`. */
   readonly nextOffset: bigint
-  /** The batch's; here because reading it from the header again costs more than a checksum of a small batch. */
+  /**
+   * The largest timestamp of the batch. It is copied here because reading it from the header again
+   * costs more than the checksum of a small batch.
+   */
   readonly maxTimestamp: bigint
-  /** The header's, or that of the batches around it if the header's is false. */
+  /**
+   * The leader epoch in the header, or that of the neighbouring batches if they show the header's
+   * to be wrong.
+   */
   readonly leaderEpoch: number
 }
 
-/** Receives what a walk finds, in the order of the file. */
+/** Receives the batches and the damage of a `.log` file, in file order. */
 export interface LogVisitor {
   batch(sound: SoundBatch): void
-  /** A batch is here, but its contents or its offsets cannot be trusted. */
+  /** Called for a batch at this byte position whose contents or offsets cannot be trusted. */
   damagedBatch(position: number): void
-  /** From `position` to `end` nothing is known. */
+  /** Called for the bytes from `position` up to `end`, in which no batch can be found. */
   unreadableRange(position: number, end: number): void
 }
 
 export interface LogCheckOptions {
   readonly file: OpenFile
-  /** Bytes to check, from the start. */
+  /** The number of bytes to check, from the start of the file. */
   readonly size: number
-  /** From the file's name; undefined if it has none. */
+  /** The base offset from the file's name, or undefined if the name has none. */
   readonly baseOffset: bigint | undefined
-  /** The first offset after the batches before; undefined if it is not known. */
+  /** The offset after the last batch of the previous segments, or undefined if it is unknown. */
   readonly expectedOffset: bigint | undefined
-  /** First offset of the following segment; undefined for the last. */
+  /** The base offset of the next segment, or undefined for the last segment. */
   readonly nextBaseOffset: bigint | undefined
+  /** Whether to decompress and decode every record too. */
   readonly deep: boolean
-  /** What is unknown in an intact batch is then only a note. */
+  /**
+   * Whether a Kafka newer than all known releases wrote the log. Anything unknown in an intact
+   * batch is then only a note.
+   */
   readonly isOfNewerKafka?: boolean | undefined
-  /** Knows which offsets and epochs are false. */
+  /**
+   * The check that finds wrong offsets and leader epochs, which no checksum covers, by comparing a
+   * batch with its neighbours.
+   */
   readonly headers: HeaderCheck
-  /** Absent if the walk does everything itself. */
+  /**
+   * The headers of the batches that worker threads have already found intact, or undefined if there
+   * are no workers.
+   */
   readonly ahead?: BatchesAhead | undefined
   readonly reporter: FindingReporter
   readonly visitor: LogVisitor
   readonly watcher?: PartitionWatcher | undefined
 }
 
-/** What a walk saw, as plain data. */
+/** The totals of one `.log` file, as plain data. */
 export interface LogTotals {
   readonly batches: number
   readonly records: number
-  /** Of the first valid batch. */
+  /** The base offset of the first valid batch, or undefined if there is none. */
   readonly firstOffset: bigint | undefined
-  /** Of the last valid batch. */
+  /** The last offset of the last valid batch, or undefined if there is none. */
   readonly lastOffset: bigint | undefined
   readonly maxTimestamp: bigint
-  /** Last offset of the first batch that has it. */
+  /** The last offset of the first batch that has `maxTimestamp`. */
   readonly maxTimestampOffset: bigint | undefined
   readonly lastMagic: number | undefined
-  /** Something in the file cannot be trusted. */
+  /** Whether any part of the file cannot be trusted. */
   readonly isDamaged: boolean
-  /** Byte position after the last batch. */
+  /** The byte position after the last batch. */
   readonly end: number
-  /** The zeros that end the log, such as preallocated space. */
+  /** The number of zero bytes that end the file, such as preallocated space. */
   readonly zeroTailBytes: number
 }
 
 /**
- * Reads a `.log` from its first byte to its last, checks every batch, and continues after damage. Yields the position
- * reached, every 8 MiB.
+ * Reads a `.log` file from its first byte to its last, checks every batch, and continues after
+ * damage. It yields the byte position that it has reached every 8 MiB, and returns the totals.
  */
 export function* checkLog(options: LogCheckOptions): Generator<number, LogTotals, void> {
   using check = new LogCheck(options)
@@ -154,11 +185,14 @@ class LogCheck {
   #isDamaged = false
   #end = 0
   #zeroTailBytes = 0
-  /** The false leader epoch of the batch before; undefined if it has the right one. */
+  /**
+   * The wrong leader epoch of the previous batch, so that a run of such batches is reported once.
+   * It is undefined if that batch has the right epoch.
+   */
   #falseEpoch: number | undefined
-  /** After the last intact batch. */
+  /** The offset after the last intact batch, at which the next one is expected. */
   #expected: bigint | undefined
-  /** Byte position after that batch. */
+  /** The byte position after the last intact batch. */
   #expectedAt = 0
 
   constructor(options: LogCheckOptions) {
@@ -198,7 +232,9 @@ class LogCheck {
     }
   }
 
-  /** Takes the next batch, or the bytes in its place; false at the end. */
+  /**
+   * Checks the next batch, or the damaged bytes in its place. Returns false at the end of the file.
+   */
   step(): boolean {
     const { position } = this.#walk
     const header = this.#options.ahead?.headerAt(position)
@@ -216,7 +252,10 @@ class LogCheck {
     return true
   }
 
-  /** Takes a batch that is known to be intact, without reading it; false if it cannot be one of this log. */
+  /**
+   * Accepts a batch that a worker has found intact, without reading it again. Returns false if the
+   * header is invalid or reaches beyond the bytes to check.
+   */
   #takeOver(header: Buffer, position: number): boolean {
     const batch = batchAt(header, this.#options.file.path, position)
     const end = position + batch.sizeInBytes
@@ -227,7 +266,10 @@ class LogCheck {
     return true
   }
 
-  /** @param decode read its records, too */
+  /**
+   * Checks a batch with a correct checksum, adds it to the totals, and passes it to the visitor.
+   * @param decode whether to read and check its records too
+   */
   #batch(header: Batch, position: number, decode: boolean): void {
     const { file, reporter, visitor, isOfNewerKafka = false } = this.#options
     let batch = header
@@ -240,7 +282,8 @@ class LogCheck {
     const v2Offset = v2?.baseOffset
     const lastOffset = v2Offset === undefined ? batch.lastOffset : v2Offset + BigInt(delta)
     const { count, maxTimestamp } = batch
-    // If counting would take decompressing, the offsets since the batch before.
+    // A compressed legacy message would have to be decompressed to count its records, so it is
+    // assumed to hold all offsets since the previous batch.
     const isWrapper = count === undefined
     const baseOffset =
       v2Offset !== undefined
@@ -313,7 +356,10 @@ class LogCheck {
     )
   }
 
-  /** Returns the leader epoch to go by. */
+  /**
+   * Reports a leader epoch that the neighbouring batches contradict, and returns the epoch that
+   * further checks should use.
+   */
   #checkEpoch(batch: RecordBatch, place: BatchPlace, position: number): number {
     const { partitionLeaderEpoch: epoch } = batch
     const right = this.#options.headers.correctEpoch(batch, place)
@@ -329,7 +375,10 @@ class LogCheck {
     return right ?? epoch
   }
 
-  /** Which offsets a batch here may begin with. */
+  /**
+   * Returns the offsets with which a batch may begin at the current position, for the search after
+   * damage.
+   */
   #bounds(): OffsetBounds {
     const { baseOffset, nextBaseOffset } = this.#options
     const last = this.#lastOffset
@@ -423,7 +472,10 @@ class LogCheck {
     }
   }
 
-  /** Reports a batch of which nothing but the length is wrong: the checksum over what precedes the next batch is right. */
+  /**
+   * Reports a batch of which only the length field is wrong, and returns whether it is one. The
+   * proof is that its checksum matches the bytes up to the next batch.
+   */
   #hasWrongLength({ position, end }: UnreadableRange): boolean {
     const { file } = this.#options
     const header = this.#read(position, LEGACY_HEADER_V0_BYTES + LEGACY_LENGTHS_BYTES)
@@ -441,7 +493,11 @@ class LogCheck {
     return true
   }
 
-  /** Which offsets were before the batch at `found`, or before the next segment. */
+  /**
+   * Returns a clause for a message that names the lost offsets, or an empty string if none is known
+   * to be lost. They end before the batch at the byte position `found`, or otherwise before the
+   * next segment.
+   */
   #lostOffsets(found: number | undefined): string {
     const header = found === undefined ? undefined : this.#read(found, HEADER_SIZE_UP_TO_MAGIC)
     const next =
@@ -457,13 +513,13 @@ class LogCheck {
     return this.#read(position, OFFSET_BYTES)?.readBigInt64BE()
   }
 
-  /** Whether the first bytes of the file can be a batch that was cut short. */
+  /** Whether the first bytes of the file could be a batch that was cut short. */
   #beginsWithKnownMagic(): boolean {
     const magic = this.#read(0, HEADER_SIZE_UP_TO_MAGIC)?.readInt8(MAGIC_POSITION) ?? 0
     return magic >= 0 && magic <= MAGIC_VALUE_V2
   }
 
-  /** Bytes of the file; undefined if it is shorter. */
+  /** Reads bytes of the file. Returns undefined if it is too short. */
   #read(position: number, length: number): Buffer | undefined {
     const { file, size } = this.#options
     if (size - position < length) return undefined

@@ -1,3 +1,8 @@
+/**
+ * Reports the offsets that a verified partition lacks at its start, between its segments or at its
+ * end. `MissingOffsets` (sources/losses/missing-offsets.ts) decides whether they are lost, were
+ * removed on purpose or are in doubt, and this file turns that into findings of `verify`.
+ */
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { Cure, FindingCode, FindingReporter, Instead } from '../../sources/finding.ts'
 import {
@@ -19,14 +24,21 @@ const LOSSES: Readonly<Record<Absence['where'], FindingCode>> = {
   end: 'P4-lost-end',
 }
 
-/** The doubts that have a code of their own. */
+/**
+ * The finding codes for missing offsets that are not proven lost, by their evidence. Other evidence
+ * gives `N13-unexplained-gap`.
+ */
 const DOUBTS: Readonly<Partial<Record<Absence['evidence'], FindingCode>>> = {
   'epochs-alone': 'N12-earlier-start',
   'cut-in-batch': 'P6-cut-in-batch',
   'high-watermark': 'P8-committed-beyond-end',
 }
 
-/** Hints that name `recover` or `reindex` alone would be refused if the partition has lost offsets. */
+/**
+ * Returns the remedies that replace the plain hints to run `recover` or `reindex` for this
+ * partition. If it has lost offsets, those commands would refuse to run without the user's consent,
+ * so the hint must say so.
+ */
 export function insteadAfterLoss(log: PartitionDir, report: PartitionReport): Instead {
   const { instead, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
   const isLost = (): boolean => {
@@ -44,7 +56,7 @@ export function insteadAfterLoss(log: PartitionDir, report: PartitionReport): In
   return { ...instead, recover: keep(instead.recover), reindex: keep(instead.reindex) }
 }
 
-/** Reports the offsets that no segment of a checked partition has. */
+/** Reports the offsets that no segment of a verified partition has. */
 export function reportLosses(
   log: PartitionDir,
   report: PartitionReport,
@@ -53,14 +65,16 @@ export function reportLosses(
   const { partition, gaps, logEndOffset, isEndKnown, isEndDamaged, isTooDeep } = report
   const { suffix } = parsePartitionFolder(partition) ?? {}
   if (isTooDeep || suffix === '-delete' || suffix === '-stray') return
-  // Without checkpoints there is nothing to add to the finding on a damaged last batch.
+  // Without the checkpoints of a log directory, there is nothing to add to the finding about a
+  // damaged last batch.
   const isEndReported = log.node === undefined && isEndDamaged && report.tailBytes === 0
-  // A broker may have deleted the partition since it was walked.
+  // The reads may fail, because a broker may have deleted the partition since it was verified.
   const absences = ifIntact(() => {
     const missing = new MissingOffsets(log)
     const start = missing.atStart()
     return [
-      // Whether the metadata log needs a lost start is checked against its snapshots.
+      // A lost start of the metadata log is judged by the check of its snapshots, which may make up
+      // for it.
       partition === METADATA_FOLDER && start?.fate === 'lost' ? undefined : start,
       ...gaps.map((gap) => missing.between(gap)),
       isEndKnown && !isEndReported ? missing.atEnd(logEndOffset, isEndDamaged) : undefined,

@@ -1,3 +1,7 @@
+/**
+ * Compares the copies of the KRaft metadata log when `verify` is given the log directories of a
+ * whole cluster.
+ */
 import { dirname, join } from 'node:path'
 import { METADATA_FOLDER, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
@@ -11,7 +15,10 @@ import type { MetadataCopy } from '../../sources/locate/metadata-copy.ts'
 import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
-/** Reports copies of the metadata that are each intact, and with which a cluster would still lose committed changes. */
+/**
+ * Reports copies of the metadata log that are each intact, but with which the cluster could still
+ * lose committed changes: a copy with a different history, or a majority of voters that is behind.
+ */
 export function checkMetadataCopies(source: Source, onFinding: FindingSink): void {
   const reporter = new FindingReporter(onFinding)
   for (const cluster of source.clusters) checkCluster(source.fs, cluster, reporter)
@@ -25,6 +32,10 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
     log,
   } = choice
   if (best === undefined || log === undefined || isOfZooKeeper(fs, dirname(best.path.dir))) return
+  /**
+   * Returns the topics that have partitions on a disk and are in the log `other`, but not in
+   * `known`.
+   */
   const lackedBy = (known: MetadataLog | undefined, other = log): string[] =>
     [...other.state.topics.values()]
       .filter(
@@ -68,7 +79,10 @@ function checkCluster(fs: FileSystem, cluster: ClusterPaths, reporter: FindingRe
   }
 }
 
-/** Whether a log directory was only formatted, and is not an empty disk of a node whose metadata log was not named. */
+/**
+ * Whether a log directory was only just formatted, and is not an empty disk of a node whose
+ * metadata log the user did not name.
+ */
 function isNew(fs: FileSystem, { dir, partitions }: DataRootPath, { state }: MetadataLog): boolean {
   const { nodeId = -1, directoryId = '' } = logDirectoryAt(fs, dir).meta ?? {}
   return (

@@ -1,3 +1,7 @@
+/**
+ * Normalizes the paths that the user gives to `verify`, so that the verdict does not depend on how
+ * the same files were named.
+ */
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { NotAPartitionError } from '../../base/errors.ts'
@@ -17,9 +21,10 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
 /**
- * The paths to check, so that the verdict does not depend on how they were named. All entries of a log directory or a partition
- * directory, as `data/*` gives them, stand for that directory, because only it shows what is missing. A log directory counts once,
- * because it would contradict itself as a second one.
+ * Returns the paths to check. If the user named all entries of a log directory or a partition
+ * directory, as `data/*` does, they are replaced by that directory, because only it shows what is
+ * missing. A log directory that is named twice counts once, because it would conflict with itself.
+ * The backup of a repair is replaced by its `.log` files.
  */
 export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonly string[] {
   const whole = wholeDirectories(fs, paths)
@@ -34,7 +39,10 @@ export function pathsToVerify(fs: FileSystem, paths: readonly string[]): readonl
     .flatMap((path) => logsOfBackup(fs, path) ?? path)
 }
 
-/** Tells which paths {@link pathsToVerify} replaces by their directory. Those are not judged by their content. */
+/**
+ * Returns a function that says whether {@link pathsToVerify} replaces a path by its directory. Such
+ * paths need not be identified by their content.
+ */
 export function entryTest(paths: readonly string[]): (path: string) => boolean {
   const whole = wholeDirectories(diskFileSystem, paths)
   return (path) => whole.has(dirname(path))
@@ -51,7 +59,10 @@ function wholeDirectories(
   )
 }
 
-/** What the verdict on the result of {@link pathsToVerify} does not cover, one sentence each. */
+/**
+ * Returns a sentence for each limit of the verdict on the `checked` paths, which are the result of
+ * {@link pathsToVerify}.
+ */
 export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly string[] {
   const logs = Map.groupBy(
     checked.filter((path) => path.endsWith(LOG_SUFFIX)),
@@ -65,7 +76,10 @@ export function pathNotes(fs: FileSystem, checked: readonly string[]): readonly 
   })
 }
 
-/** A repair's backup has only some files of a partition, which contradict each other. Undefined for any other path. */
+/**
+ * Returns the `.log` files of a repair's backup, or undefined for any other path. Only those can be
+ * checked, because a backup has only some files of a partition, which contradict each other.
+ */
 function logsOfBackup(fs: FileSystem, dir: string): readonly string[] | undefined {
   if (!basename(resolve(dir)).startsWith(BACKUP_FOLDER_PREFIX)) return undefined
   const names = ifIntact(() => fs.list(dir)) ?? []
@@ -82,14 +96,17 @@ function areAllEntries(fs: FileSystem, dir: string, paths: readonly string[]): b
   if (paths.length < 2) return false
   const named = new Set(paths.map((path) => basename(path)))
   const absolute = resolve(dir)
-  // Files that somebody has collected in a directory are no partition.
+  // Files that somebody has collected in a plain directory are not a partition.
   if (!isKeptAsPartition(fs, absolute) && !isDataRoot(fs, absolute)) return false
   // A shell's pattern leaves out the names that begin with a dot.
   const entries = fs.list(absolute).filter((name) => !name.startsWith('.') || named.has(name))
   return entries.length === named.size && entries.every((name) => named.has(name))
 }
 
-/** Undefined for any other path. Buckets and archives have no links. */
+/**
+ * Returns the path of a log directory with symbolic links resolved, or undefined for any other
+ * path. Buckets and archives have no links to resolve.
+ */
 function realLogDirectory(fs: FileSystem, path: string): string | undefined {
   if (bestEffort(() => isDataRoot(fs, resolve(path))) !== true) return undefined
   return hasMounts(fs) ? resolve(path) : realpathSync(path)

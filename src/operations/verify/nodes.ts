@@ -1,3 +1,8 @@
+/**
+ * Groups the log directories that the user gives to `verify` by node. The directories of one node
+ * are then checked against each other, as a broker does at its start. A "disk" here is one log
+ * directory.
+ */
 import { dirname } from 'node:path'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
@@ -6,18 +11,22 @@ import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import type { DataRootPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
-/** A log directory, and what the newest metadata of its cluster says of its node. */
+/** A log directory, with the facts that the newest metadata of its cluster has about its node. */
 interface Disk {
   readonly root: DataRootPath
-  /** Tells its node from all others; undefined if it is of no node of a named cluster. */
+  /**
+   * A key that identifies the node across all clusters, or undefined if the directory belongs to no
+   * node of a named cluster.
+   */
   readonly node: string | undefined
   readonly nodeId: number | undefined
   readonly brokers: MetadataState['brokers'] | undefined
 }
 
 /**
- * Sorts the named log directories into those with which one node would start. A foreign disk stays with the node among whose
- * directories it lies, so that it is found there.
+ * Groups the display paths of the named log directories, so that each group is what one node would
+ * start with. A foreign disk stays with the node among whose directories it lies, so that it is
+ * reported there. Returns undefined if all directories are to be taken for one node.
  */
 export function verifiedNodes(source: Source): readonly (readonly string[])[] | undefined {
   const roots = source.named.filter((found) => found.kind === 'data-root')
@@ -34,7 +43,10 @@ export function verifiedNodes(source: Source): readonly (readonly string[])[] | 
   return Array.from(nodes.values(), (node) => node.map(({ root }) => root.shown))
 }
 
-/** Whether several log directories each need no other, and are copies or of different clusters, as data beside its backup is. */
+/**
+ * Whether each of several log directories is a complete node by itself, and they are copies of each
+ * other or belong to different clusters. A data directory beside its backup is such a case.
+ */
 function areWholeNodes(roots: readonly DataRootPath[], { fs }: Source): boolean {
   if (roots.length < 2) return false
   const withLog = roots.filter((root) => hasMetadataLog({ root }))
@@ -63,7 +75,10 @@ function diskOf(root: DataRootPath, source: Source): Disk {
   return { root, node, nodeId, brokers }
 }
 
-/** For a disk of no known node: the node with the same id, or else a broker that lacks one of its disks. */
+/**
+ * Finds the node to which a disk of no known node probably belongs: the node with the same id, or
+ * otherwise a broker that lacks one of its disks.
+ */
 function hostOf(disk: Disk, all: readonly Disk[]): string | undefined {
   const disksOf = ({ node }: Disk): Disk[] => all.filter((each) => each.node === node)
   if (registeredBy(disk) !== undefined || disksOf(disk).some(hasMetadataLog)) return undefined
@@ -74,12 +89,15 @@ function hostOf(disk: Disk, all: readonly Disk[]): string | undefined {
   return (namesake ?? (mayBeNode(disksOf(disk), all) ? undefined : others.find(lacksOne)))?.node
 }
 
-/** The ids of the log directories that the node of a disk had when it last ran. */
+/** Returns the ids of the log directories that the node of a disk had when it last ran. */
 function registeredBy({ brokers, nodeId = -1 }: Disk): readonly string[] | undefined {
   return brokers?.get(nodeId)?.logDirs
 }
 
-/** The broker among some disks, if the others cannot be nodes by themselves. */
+/**
+ * Returns the key of the only broker among some disks, if none of the other disks can be a node by
+ * itself.
+ */
 function onlyBrokerIn(disks: readonly Disk[]): string | undefined {
   const nodes = [...Map.groupBy(disks, ({ node }) => node).values()]
   const [whole = [], other] = nodes.filter((own) => mayBeNode(own, disks))
@@ -87,7 +105,11 @@ function onlyBrokerIn(disks: readonly Disk[]): string | undefined {
   return other === undefined && isBroker ? whole[0]?.node : undefined
 }
 
-/** A node has a metadata log, or all the directories that it has registered, or else replicas of what the others have. */
+/**
+ * Whether the disks `own` can be a node by themselves. They can if they have a metadata log or all
+ * directories that the node has registered, or, without a registration, replicas of partitions on
+ * the other disks.
+ */
 function mayBeNode(own: readonly Disk[], all: readonly Disk[]): boolean {
   const [first] = own
   if (first === undefined || own.some(hasMetadataLog)) return true

@@ -13,9 +13,12 @@ interface Entry {
 }
 
 /**
- * Checks an offset index against the batches of its log while they pass: entry after entry, each at a batch's start with
- * that batch's last offset. Two older forms are as legal (docs/formats/releases.md): up to 4.0 the last offset of all the
- * batches of one append, which is that of a later batch before the next entry; up to 1.1 the first offset of an append.
+ * Checks an offset index against the batches of its segment, as `verify` reads them. Each entry
+ * must point to the start of a batch, and have that batch's last offset.
+ *
+ * Two older forms are legal too (docs/formats/releases.md). Up to Kafka 4.0, an entry has the last
+ * offset of all batches of one append, which belongs to a later batch before the next entry. Up to
+ * 1.1, it has the first offset of an append.
  */
 export class OffsetIndexCheck implements LogVisitor {
   readonly entries: IndexEntries
@@ -25,9 +28,12 @@ export class OffsetIndexCheck implements LogVisitor {
   #next: Entry | undefined
   #read = 0
   #lastPosition = 0
-  /** The entry whose offset has not been met yet. */
+  /** The entry whose position was reached, but whose offset has not been seen in a batch yet. */
   #pending: Entry | undefined
-  /** Entries in the form of 2.0 to 4.0, and in that of brokers up to 1.1. */
+  /**
+   * The number of entries in the form of Kafka 2.0 to 4.0. The next field counts those in the form
+   * up to 1.1.
+   */
   #lastOfAppend = 0
   #firstOfAppend = 0
 
@@ -65,7 +71,10 @@ export class OffsetIndexCheck implements LogVisitor {
     }
   }
 
-  /** The greatest offset that the log had when the index was written; undefined if that is not known. */
+  /**
+   * The offset in the last entry, which the log must once have reached. It is undefined for an
+   * empty index.
+   */
   get lastOffset(): bigint | undefined {
     const { count } = this.entries
     return count === 0 ? undefined : this.#entry(count - 1).offset
@@ -81,7 +90,7 @@ export class OffsetIndexCheck implements LogVisitor {
     while (this.#next !== undefined && this.#next.position < end) this.#advance()
   }
 
-  /** The log has ended. */
+  /** Reports the entries that no batch has matched. Call it at the end of the segment. */
   end(): void {
     this.#arriveAt(this.#logSize)
     if (this.#pending !== undefined) this.#mismatch(this.#pending)
@@ -104,7 +113,10 @@ export class OffsetIndexCheck implements LogVisitor {
     }
   }
 
-  /** Passes the entries before `position`; true when one is at it. */
+  /**
+   * Reports the entries before a byte position, where no batch began, and returns whether an entry
+   * is at that position.
+   */
   #arriveAt(position: number): boolean {
     while (this.#next !== undefined && this.#next.position < position) {
       this.#notAtBatch(this.#next)
@@ -184,7 +196,10 @@ export class OffsetIndexCheck implements LogVisitor {
   }
 }
 
-/** Whether a batch can begin with `offset`; a compressed message of magic 0 or 1 shows only between which two offsets it does. */
+/**
+ * Whether a batch can begin with `offset`. A compressed message of magic 0 or 1 only shows between
+ * which two offsets it begins.
+ */
 function isFirstOffset(
   offset: bigint,
   batch: Batch,

@@ -1,7 +1,11 @@
 import { dirname, resolve } from 'node:path'
 import type { Source } from '../../sources/locate/source.ts'
 
-/** Finds the other replicas for a partition directory or one of its files, among the log directories that are checked. */
+/**
+ * Returns a function that finds the other replicas of a partition, given its directory or one of
+ * its files, among the log directories that `verify` checks. The hint of a finding can then name
+ * them as sources for a repair.
+ */
 export function otherReplicas(source: Source): (file: string) => readonly string[] {
   let found: ReadonlyMap<string, readonly string[]> | undefined
   return (file) => {
@@ -15,7 +19,8 @@ function replicasByDirectory(source: Source): Map<string, readonly string[]> {
   for (const cluster of source.clusters) {
     for (const { name, replicas } of cluster.replicas(source.topic)) {
       const usable = replicas.filter(({ path, isOfOtherTopic }) => path.hasLog && !isOfOtherTopic)
-      // A log directory that has lost the partition has no replica of it.
+      // Every log directory gets an entry, because one that has lost the partition is not among its
+      // replicas.
       for (const root of cluster.roots) {
         const others = usable
           .filter(({ path }) => dirname(path.dir) !== root.dir)

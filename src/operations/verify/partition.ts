@@ -1,3 +1,9 @@
+/**
+ * Verifies one partition directory. It walks the segments in order (operations/verify/segment.ts),
+ * and checks the side files against their batches: the producer snapshots, the leader epochs and
+ * the topic id. The totals go into a `PartitionReport`, against which the caller checks the
+ * checkpoints of the log directory and looks for lost offsets.
+ */
 import { basename, join, resolve } from 'node:path'
 import { positionAmong } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -32,75 +38,101 @@ import { isBeforeProducers } from './writer-era.ts'
 import { BesideWriter } from './writer-steps.ts'
 import { unlisted } from '../../sources/scan/partition-listing.ts'
 
-/** One partition directory as a unit of work, as plain data. */
+/**
+ * The description of one partition directory to verify. It is plain data, so that it can be sent to
+ * a worker.
+ */
 export interface PartitionTask {
   readonly dir: string
   readonly deep: boolean
-  /** The metadata.version of its node is newer than all that are known. */
+  /** Whether the node's `metadata.version` is newer than all known ones. */
   readonly isOfNewerKafka?: boolean | undefined
-  /** What the log directory holds about it; undefined if it is in none. */
+  /**
+   * The state that the log directory's files give the partition, or undefined if it is in no log
+   * directory.
+   */
   readonly root: PartitionInRoot | undefined
-  /** False: do not find out what a broker makes of a damaged partition. */
+  /**
+   * Whether to load a damaged partition in memory, to find out what a broker would do with it. The
+   * default is true.
+   */
   readonly load?: boolean | undefined
-  /** Walk only the segment with this base offset (-1: none), against which one of its files is checked. */
+  /**
+   * The base offset of the only segment to walk, if just one of its files is to be checked. With
+   * -1, no segment is walked.
+   */
   readonly onlySegment?: bigint | undefined
 }
 
 export interface PartitionInRoot extends LoadState {
-  /** Its log was closed in order: the broker was, and a stop trims the indexes of this partition. */
+  /**
+   * Whether the log was closed cleanly: the broker shut down cleanly, and a shutdown trims the
+   * indexes of this partition.
+   */
   readonly wasClosed: boolean
-  /** The root is of a Kafka before 0.11: one before 0.10.1 wrote no time indexes. */
+  /**
+   * Whether the log directory is from a Kafka before 0.11. It may then have no time indexes, which
+   * came with 0.10.1.
+   */
   readonly mayLackTimeIndexes: boolean
 }
 
-/** What a partition amounts to, as plain data. */
+/** The totals and the state of a verified partition, as plain data. */
 export interface PartitionReport {
-  /** Name of the directory. */
+  /** The name of the partition directory. */
   readonly partition: string
   readonly segments: number
-  /** Of its logs. */
+  /** The total size of the `.log` files. */
   readonly logBytes: number
   readonly batches: number
   readonly records: number
-  /** Of the newest record; -1 without one. */
+  /** The largest timestamp of any record, or -1 if there is none. */
   readonly maxTimestamp: bigint
-  /** Base offset of the first segment; undefined if there is none. */
+  /** The base offset of the first segment, or undefined if there is none. */
   readonly firstBaseOffset: bigint | undefined
-  /** Base offset of the last segment. */
+  /** The base offset of the last segment, or undefined if there is none. */
   readonly activeBaseOffset: bigint | undefined
   readonly logEndOffset: bigint
-  /** The leader epoch of the last intact batch; -1 without one. */
+  /** The leader epoch of the last intact batch, or -1 if there is none. */
   readonly lastEpoch: number
-  /** False if the last segment cannot be read. */
+  /** Whether `logEndOffset` is reliable. It is not if the last segment cannot be read. */
   readonly isEndKnown: boolean
-  /** See {@link PartitionFiles}, like the next. */
+  /** Whether the partition's files are one level too deep, in a subdirectory of the same name. */
   readonly isTooDeep: boolean
+  /** The number of macOS metadata files that keep a broker from loading the partition. */
   readonly macOsFiles: number
-  /** The offsets between two intact segments that neither has. */
+  /** The ranges of offsets between two intact segments that neither of them has. */
   readonly gaps: readonly OffsetSpan[]
-  /** Bytes that are no intact batch follow the last one. */
+  /** Whether the last intact batch is followed by bytes that are not an intact batch. */
   readonly isEndDamaged: boolean
-  /** Bytes after the last whole batch of the last segment. */
+  /** The number of bytes after the last whole batch of the last segment. */
   readonly tailBytes: number
-  /** The part of `logBytes` in the zeros that end the log. */
+  /** The part of `logBytes` that consists of the zeros at the end of the log. */
   readonly zeroTailBytes: number
   readonly hasSnapshotAtEnd: boolean
-  /** As brokers before 0.11 left it, without snapshots. */
+  /** Whether the partition is as brokers before 0.11 left it, without producer snapshots. */
   readonly isBeforeProducers: boolean
   readonly topicId: string | undefined
-  /** For the hints of all findings about the partition. */
+  /**
+   * The remedies that replace the plain hints to run `recover` or `reindex`, if those would not
+   * work for this partition.
+   */
   readonly instead: Instead
 }
 
-/** What other threads know of segments before the walk reaches them. */
+/** The batches that worker threads have verified before the main walk reaches them. */
 export interface SegmentsAhead {
-  /** Undefined if nothing is known of a log. */
+  /**
+   * Returns the verified batches of the `.log` file at this path, or undefined if no worker checks
+   * it.
+   */
   batches(log: string): BatchesAhead | undefined
 }
 
 /**
- * Checks a partition directory: the log batch by batch, and everything else against it. Findings come as they are found.
- * Yields the bytes of the log that are done, every 8 MiB and after each segment.
+ * Checks a partition directory: the log batch by batch, and all other files against it. Findings
+ * are reported as they are found, except those that only show a running writer at work. It yields
+ * the number of log bytes that are done, every 8 MiB and after each segment.
  */
 export function* verifyPartition(
   fileSystem: FileSystem,
@@ -127,7 +159,10 @@ export function* verifyPartition(
   return { ...report, instead }
 }
 
-/** After a crash, a broker recovers the segment with the recovery point and those that follow. */
+/**
+ * Whether a broker would serve a segment without recovering it. After a crash, it recovers the
+ * segment with the recovery point and all later ones.
+ */
 function isTrusted(root: PartitionInRoot | undefined, nextBaseOffset: bigint | undefined): boolean {
   if (root === undefined) return false
   const isFlushed = nextBaseOffset !== undefined && nextBaseOffset <= (root.recoveryPoint ?? 0n)
@@ -142,13 +177,16 @@ class PartitionVerification {
   readonly #replay: ProducerReplay
   readonly #epochs: EpochCheck
   readonly #headers: HeaderCheck
-  /** Snapshots that the walk has not reached yet, rising. */
+  /** The offsets of the snapshots that the walk has not reached yet, in ascending order. */
   readonly #ahead: bigint[]
   readonly #readable = new Set<bigint>()
   #expected: bigint | undefined
   readonly #logStartOffset: bigint
   #lastEpoch = -1
-  /** Since the last valid batch there was damage, which is reported: no gap that compaction left. */
+  /**
+   * Whether damage was reported since the last valid batch. Missing offsets are then not reported
+   * again as a gap.
+   */
   #hasDamage = false
   #gaps = { count: 0, offsets: 0n, first: undefined as SoundBatch | undefined }
 
@@ -163,7 +201,7 @@ class PartitionVerification {
     this.#files = files
     this.#reporter = reporter
     const startOffset = files.segments[0]?.baseOffset ?? 0n
-    // The coordinators of the internal topics do not number their batches.
+    // The coordinators of the internal topics give their batches no sequence numbers.
     const checkSequences = !basename(resolve(task.dir)).startsWith('__')
     const { logStartOffset } = storedOffsetsOf(unlisted(fileSystem), task.dir, task.root)
     this.#logStartOffset = logStartOffset ?? 0n
@@ -251,7 +289,7 @@ class PartitionVerification {
         sums.tailBytes = 0
         isUnreadable = report === undefined
         isIntact &&= report?.isDamaged === false
-        // What it has is not known, so that nothing is known to be missing.
+        // The offsets of an unreadable segment are unknown, so no gap may be reported after it.
         this.#hasDamage ||= isUnreadable
         if (report !== undefined) {
           sums.bytes += report.size
@@ -270,7 +308,8 @@ class PartitionVerification {
       yield sums.bytes
     }
     if (isIntact) watcher?.complete()
-    // If the last segment could not be read, the log end is unknown, and so is what lies beyond it.
+    // If the last segment could not be read, the log end is unknown, so the checks against it are
+    // skipped below.
     const isBefore = isBeforeProducers(
       this.#fileSystem,
       this.#task.dir,
@@ -353,7 +392,9 @@ class PartitionVerification {
     }
   }
 
-  /** Holds every snapshot up to `offset` against the state there. */
+  /**
+   * Compares every snapshot up to `offset` with the producer state that the log has at that point.
+   */
   #compareSnapshots(offset: bigint): void {
     for (let next = this.#ahead[0]; next !== undefined && next <= offset; next = this.#ahead[0]) {
       this.#ahead.shift()

@@ -1,3 +1,4 @@
+/** Divides the work of `verify` among worker threads (operations/verify/threads.ts). */
 import { basename, join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { type FileSystem, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
@@ -18,10 +19,12 @@ interface PlannedLog {
 }
 
 interface PlannedPartition {
-  /** Of a log that was named by itself its path. */
+  /**
+   * The path of the partition directory, or of the `.log` file if the user named that by itself.
+   */
   readonly dir: string
   readonly name: string
-  /** The log directory. */
+  /** The log directory of the partition, or undefined if it is in none. */
   readonly root: string | undefined
   readonly logs: readonly PlannedLog[]
   readonly bytes: number
@@ -31,20 +34,24 @@ interface PlannedPartition {
 export interface PlanOptions {
   readonly deep: boolean
   readonly threads: number
-  /** Size of the chunks; {@link CHUNK_BYTES} by default. */
+  /** The size of the chunks in bytes. The default is {@link CHUNK_BYTES}. */
   readonly chunkBytes?: number | undefined
 }
 
-/** The work that other threads can take off a walk, both in its order. */
+/**
+ * The work that workers can do for the main walk: whole partitions, and chunks of large logs. Both
+ * are in the order of the walk.
+ */
 export interface VerifyPlan {
   readonly partitions: readonly PartitionTask[]
   readonly chunks: ChunkPlan
 }
 
 /**
- * Plans the work of a walk over `paths`. One thread takes a whole partition, because producers and epochs follow from
- * batch to batch. One that would keep a thread busy after all others are done is split into chunks, of which each thread does
- * some; the walk then does the rest of it.
+ * Plans the work of verifying `paths`. A worker normally takes a whole partition, because the
+ * producer state and the epochs carry over from batch to batch. A partition that would keep one
+ * thread busy after all others have finished is split into chunks instead. All threads then check
+ * the batches in those chunks, and the main walk makes the remaining checks.
  */
 export function planUnits(
   fileSystem: FileSystem,
@@ -100,7 +107,8 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
       ]
     }
     case 'data-root':
-      // The walk follows the listing of the directory, and gives up the tasks that it skips.
+      // The tasks must be in name order, because the main walk follows the listing of the
+      // directory, and drops the tasks that it skips.
       return target.partitions
         .toSorted((a, b) => (a.name < b.name ? -1 : 1))
         .map((each) => planned(fileSystem, each, target.dir))
@@ -109,7 +117,7 @@ function partitionsOf(fileSystem: FileSystem, target: ResolvedPath): PlannedPart
   }
 }
 
-/** Bytes of the logs that `verify` would read. */
+/** Returns the total size of the `.log` files that `verify` would read. */
 export function bytesToVerify(
   fileSystem: FileSystem,
   paths: readonly (string | ResolvedPath)[],
@@ -138,7 +146,7 @@ function plannedLog(
   return { path, baseOffset, size: fileSystem.stat(path)?.size ?? 0 }
 }
 
-/** What is wrong is said by the walk itself. */
+/** Returns a reporter that discards findings, because the main walk reports the same ones. */
 function silent(): FindingReporter {
   return new FindingReporter(() => undefined)
 }

@@ -1,3 +1,8 @@
+/**
+ * Replays the producer state of a log for `verify`. It checks the producer epochs, sequences and
+ * transactions of the batches, compares the state with each producer snapshot, and describes each
+ * transaction marker for the check of the transaction index.
+ */
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
@@ -14,7 +19,7 @@ import { MAX_PRODUCERS, TransactionHistory } from './transaction-history.ts'
 
 const MAX_SEQUENCE = 0x7fffffff
 
-/** A producer as the log shows it so far. */
+/** The state of a producer according to the batches so far. */
 interface Producer {
   producerEpoch: number
   lastSequence: number
@@ -22,41 +27,55 @@ interface Producer {
   offsetDelta: number
   timestamp: bigint
   coordinatorEpoch: number
-  /** -1 if no transaction is open. */
+  /** The first offset of the open transaction, or -1 if there is none. */
   currentTxnFirstOffset: bigint
 }
 
-/** What older brokers kept of a producer whose newest batch is a marker, as far as it differs. */
+/**
+ * The values in which older brokers differ, in the state of a producer whose newest batch is a
+ * marker.
+ */
 interface OlderState {
-  /** Kafka 0.11: the marker counts as a batch of one record. */
+  /** The offset of the marker, which Kafka 0.11 counted as a batch of one record. */
   readonly markerOffset: bigint
-  /** Kafka 1.0 to 2.1: the timestamp stays that of the newest data. */
+  /**
+   * The timestamp of the newest data batch, which Kafka 1.0 to 2.1 kept instead of the marker's.
+   */
   readonly dataTimestamp: bigint
 }
 
-/** A transaction marker that has passed. */
+/** A transaction marker that the replay has seen, with the state at that point. */
 export interface PassedMarker {
   readonly producerId: bigint
   readonly offset: bigint
   readonly isAbort: boolean
-  /** First offset of the transaction it ends; undefined if none was open. */
+  /** The first offset of the transaction that the marker ends, or undefined if none was open. */
   readonly firstOffset: bigint | undefined
-  /** The offset of the producer's newest committed batch, or -1. */
+  /** The offset of the producer's newest committed batch, or -1 if there is none. */
   readonly lastCommitted: bigint
-  /** The last stable offset right after it. */
+  /** The last stable offset directly after the marker. */
   readonly lastStableOffset: bigint
-  /** Batches below it are missing. Files that were written before they went, and those written since, differ about them. */
+  /**
+   * The offset below which batches are missing. Files that were written before those batches were
+   * removed disagree about them with files that were written since.
+   */
   readonly gapEnd: bigint
-  /** The first batch of its transaction that is still in the log. */
+  /**
+   * The offset of the transaction's first batch that is still in the log, or undefined if none is.
+   */
   readonly firstBatch: bigint | undefined
-  /** Nothing that could bear on this was missing in the log. */
+  /**
+   * Whether the replayed state is exact, because nothing that could affect it is missing from the
+   * log.
+   */
   readonly isExact: boolean
 }
 
 /**
- * Follows producers and transactions through the log as a replica would, checks each step, and compares the state
- * with the snapshots on the way. If offsets are missing (compaction, damage, a log start above 0), only what cannot be
- * otherwise is reported, and the next snapshot is taken over.
+ * Follows producers and transactions through the log as a replica would, checks each step, and
+ * compares the state with the snapshots on the way. If offsets are missing, through compaction,
+ * damage or a log start above 0, it reports only what is certainly wrong, and continues from the
+ * state of the next snapshot.
  *
  * Kafka: storage/internals/log/ProducerStateManager.java, ProducerAppendInfo.java
  */
@@ -65,28 +84,35 @@ export class ProducerReplay {
   readonly #checkSequences: boolean
   readonly #isOfNewerKafka: boolean
   readonly #producers = new Map<bigint, Producer>()
-  /** By producer, as long as its newest batch is a marker. */
+  /**
+   * The state that older brokers would have kept, for each producer whose newest batch is a marker.
+   */
   readonly #older = new Map<bigint, OlderState>()
-  /** Producers whose newest batch lost records to compaction or to `erase`. */
+  /** The producers whose newest batch has lost records to compaction or to `erase`. */
   readonly #lostRecords = new Set<bigint>()
-  /** First offsets of open transactions by producer, oldest first. */
+  /** The first offset of each open transaction by producer id, oldest first. */
   readonly #open = new Map<bigint, bigint>()
-  /** Producers that a snapshot has left out. One that `reindex` has written later may have them again. */
+  /**
+   * The producers that a snapshot has left out as expired. A snapshot that `reindex` wrote later
+   * may have them again.
+   */
   readonly #expired = new Set<bigint>()
   readonly #history = new TransactionHistory()
   readonly #logStartOffset: bigint
-  /** All of the log's past is known: from offset 0, or from a snapshot. */
+  /** Whether the replay began with a known state: at offset 0, or from a snapshot. */
   #isComplete: boolean
   #hasGap = false
-  /** After the newest gap in the offsets. */
+  /** The offset after the newest gap in the offsets. */
   #gapEnd: bigint
   #nextOffset: bigint
+  /** Whether the replay has stopped, because the log has too many producers. */
   #isOff = false
-  /** Entries of the newest snapshot that was compared. */
+  /** The entries of the newest snapshot that was compared. */
   #snapshot: readonly ProducerSnapshotEntry[] = []
 
   /**
-   * @param options.checkSequences false for logs whose coordinator does not count (internal topics)
+   * @param options.checkSequences whether to check sequence numbers. It is false for the internal
+   * topics, whose coordinators write none.
    */
   constructor(options: {
     readonly startOffset: bigint
@@ -108,7 +134,7 @@ export class ProducerReplay {
     return this.#isComplete && !this.#hasGap
   }
 
-  /** Takes over the state of a snapshot. */
+  /** Replaces the state by that of a snapshot. */
   seed(entries: readonly ProducerSnapshotEntry[]): void {
     this.#producers.clear()
     this.#older.clear()
@@ -126,7 +152,9 @@ export class ProducerReplay {
     this.#hasGap = false
   }
 
-  /** The next batch of the log; returns the marker that it is. */
+  /**
+   * Applies the next batch of the log. If it is a transaction marker, its description is returned.
+   */
   apply(
     { batch, position, baseOffset, lastOffset, nextOffset }: SoundBatch,
     file: string,
@@ -146,7 +174,8 @@ export class ProducerReplay {
         `producer ${batch.producerId} ${message}`,
       )
     }
-    // A broker that replays the log begins at the log start offset, so it may or may not know this batch.
+    // A broker that replays the log begins at the log start offset, so its snapshots may or may not
+    // include this batch.
     if (baseOffset < this.#logStartOffset) this.#gap(nextOffset)
     if (batch.isControl) return this.#marker(batch, baseOffset, say)
     this.#data(batch, baseOffset, lastOffset, say)
@@ -203,7 +232,8 @@ export class ProducerReplay {
       producer.lastSequence >= 0 &&
       producer.lastOffset >= this.#gapEnd &&
       baseSequence !== (producer.lastSequence === MAX_SEQUENCE ? 0 : producer.lastSequence + 1) &&
-      // A broker takes any sequence from a producer that has expired, and an emptied batch does not show when it came.
+      // A broker accepts any sequence from a producer that has expired, and an emptied batch does
+      // not show when it was written.
       batch.count !== 0 &&
       batch.maxTimestamp - producer.timestamp < DEFAULT_PRODUCER_ID_EXPIRATION_MS
     ) {
@@ -222,7 +252,8 @@ export class ProducerReplay {
     producer.lastOffset = lastOffset
     producer.offsetDelta = Number(BigInt.asIntN(32, lastOffset - baseOffset))
     producer.timestamp = batch.maxTimestamp
-    // A batch that loses records gets another largest timestamp; older snapshots keep the first one.
+    // A batch that loses records gets a new largest timestamp, while older snapshots keep the
+    // original one.
     const isCompacted = batch.count !== Number(lastOffset - baseOffset) + 1
     if (isCompacted) this.#lostRecords.add(batch.producerId)
     else this.#lostRecords.delete(batch.producerId)
@@ -240,11 +271,11 @@ export class ProducerReplay {
     say: (code: FindingCode, message: string) => void,
   ): PassedMarker | undefined {
     const read = readMarker(batch)
-    // The cleaner leaves an emptied control batch as a trace of its producer. An unknown marker of a
-    // newer Kafka tells just as little.
+    // The cleaner leaves an emptied control batch as a trace of its producer. An unknown marker of
+    // a newer Kafka gives just as little information.
     if (batch.count === 0 || (read === undefined && this.#isOfNewerKafka)) {
       this.#producer(batch.producerId, batch.place.file ?? '')
-      // The marker is gone as if its offset were missing, and a snapshot may still know what it said.
+      // The marker counts as a missing offset, because a snapshot may still reflect what it said.
       this.#gap(offset + 1n)
     }
     const firstBatch = this.#history.marker(
@@ -298,7 +329,7 @@ export class ProducerReplay {
     }
   }
 
-  /** The walk has reached `offset`, and a snapshot shows the state there. */
+  /** Compares the replayed state with the snapshot at `offset`, which the walk has just reached. */
   compare(offset: bigint, entries: readonly ProducerSnapshotEntry[], file: string): void {
     if (offset > this.#nextOffset) this.#gap(offset)
     if (this.#isOff) return
@@ -308,7 +339,8 @@ export class ProducerReplay {
     const before = this.#snapshot
     this.#snapshot = entries
     const isNotReplayed = this.#isExact && this.#isNotReplayed(entries, before)
-    // In these two cases not all fields of the snapshot are compared.
+    // In these two cases not all fields of the snapshot can be compared, so its transactions are
+    // checked against the markers.
     if (isNotReplayed || this.#gapEnd > 0n) {
       const contradiction = this.#history.contradiction(entries, this.#gapEnd)
       if (contradiction !== undefined) say('S3-transaction-state', contradiction)
@@ -344,7 +376,7 @@ export class ProducerReplay {
           `producer ${producerId} has an open transaction since offset ${producer.currentTxnFirstOffset} and is not in the snapshot`,
         )
       } else {
-        // Expired, as far as the log shows.
+        // As far as the log shows, the producer has expired.
         if (this.#expired.size < MAX_PRODUCERS) this.#expired.add(producerId)
         this.#producers.delete(producerId)
         this.#open.delete(producerId)
@@ -354,8 +386,9 @@ export class ProducerReplay {
   }
 
   /**
-   * Whether a snapshot contradicts the log only because Kafka made it from the one before. If it knows no producers when it
-   * cuts a log, it loads the older snapshot, without expired producers, and does not replay the batches above it.
+   * Whether a snapshot contradicts the log only because Kafka derived it from the previous one. If
+   * Kafka knows no producers when it truncates a log, it loads the older snapshot without its
+   * expired producers, and does not replay the batches above it.
    *
    * Kafka: storage/internals/log/UnifiedLog.java, rebuildProducerState
    */
@@ -381,7 +414,10 @@ export class ProducerReplay {
     )
   }
 
-  /** Whether an entry is what a broker of 0.11, or of 1.0 to 2.1, made of the same log. */
+  /**
+   * Whether an entry is what a broker of Kafka 0.11, or of 1.0 to 2.1, would have written for the
+   * same log.
+   */
   #isOlderState(entry: ProducerSnapshotEntry): boolean {
     const producer = this.#producers.get(entry.producerId)
     const older = this.#older.get(entry.producerId)
@@ -397,7 +433,10 @@ export class ProducerReplay {
     return this.#gapEnd > 0n && offset < this.#gapEnd
   }
 
-  /** A snapshot that was rebuilt after batches went does not know them, while its older neighbours do. Both are right. */
+  /**
+   * Whether a field may legally differ because of missing batches. A snapshot that was rebuilt
+   * after batches were removed does not reflect them, while an older one does, and both are right.
+   */
   #dependsOnGap(field: keyof Producer, producer: Producer, entry: ProducerSnapshotEntry): boolean {
     const both = [producer, entry]
     if (field === 'currentTxnFirstOffset')
@@ -406,7 +445,10 @@ export class ProducerReplay {
     return both.every(({ lastOffset }) => this.#mayBeGone(lastOffset))
   }
 
-  /** How a snapshot's entry differs from the log, if that is known. */
+  /**
+   * Describes how a snapshot's entry differs from the log. Returns undefined if it does not, or if
+   * that cannot be known.
+   */
   #difference(
     entry: ProducerSnapshotEntry,
     producer = this.#producers.get(entry.producerId),
@@ -417,8 +459,8 @@ export class ProducerReplay {
         ? 'the log has no batch of this producer below the snapshot'
         : undefined
     }
-    // A producer that expired when an earlier snapshot was loaded starts again with its next batch, and the epoch of the
-    // coordinator that ended its older transactions is forgotten.
+    // A producer that had expired when an earlier snapshot was loaded starts afresh with its next
+    // batch, and the epoch of the coordinator that ended its older transactions is forgotten.
     const isEpochForgotten =
       entry.coordinatorEpoch === -1 || (hasExpired && producer.coordinatorEpoch === -1)
     const fields = this.#isExact
@@ -449,7 +491,7 @@ function differentFields(
   )
 }
 
-/** What is certain even if some of the log is missing. */
+/** Returns the fields that must agree even if part of the log is missing. */
 function comparableFields(
   producer: Producer,
   entry: ProducerSnapshotEntry,

@@ -1,3 +1,8 @@
+/**
+ * Verifies the files that belong to a log directory as a whole: `meta.properties`, the clean
+ * shutdown marker and the four offset checkpoints. It also checks each verified partition against
+ * them and against the metadata log.
+ */
 import { join, resolve } from 'node:path'
 import { CorruptCheckpointError, StorageIoError } from '../../base/errors.ts'
 import {
@@ -55,7 +60,12 @@ import { type MetadataMode, stoppedBy } from '../../internal-topics/placement/zo
 import { advice, kafkats } from '../../base/text/advice.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 
-/** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
+/**
+ * The subdirectories of a log directory that a broker does not take for partitions. The name of the
+ * clean shutdown marker is among them, because a broker removes that first.
+ *
+ * Kafka: LogManager.loadLogs
+ */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME, REPLACED_TOPICS_FOLDER]
 
 export const ROOT_FILE_NAMES: readonly string[] = [
@@ -67,34 +77,54 @@ export const ROOT_FILE_NAMES: readonly string[] = [
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ]
 
-/** The log directory's own files, read once; what is wrong with them is reported then. */
+/**
+ * The checks of one log directory. The constructor reads the directory's own files, and reports
+ * their faults. The caller then lists the partitions with `partitions`, passes the report of each
+ * to `check`, and ends with `checkNames`.
+ */
 export class RootFiles implements PlacedRoot {
   readonly dir: string
   readonly wasClosed: boolean
   readonly meta: MetaProperties | undefined
-  /** It has the files of a broker, and is not only a directory of copied partitions. */
+  /**
+   * Whether the directory has the files of a broker, and is not just a directory of copied
+   * partitions.
+   */
   readonly isBrokers: boolean
-  /** Names of the partition directories, when they have been listed. */
+  /** The names of the partition directories. It is empty until `partitions` has listed them. */
   folders: readonly string[] = []
-  /** Paths of the partition directories with a topic id that were checked. */
+  /** The paths of the checked partition directories that have a topic id. */
   readonly replicas: string[] = []
-  /** Paths of those without one, which only a broker with ZooKeeper loads. */
+  /**
+   * The paths of the checked partition directories without a topic id, which only a broker with
+   * ZooKeeper loads.
+   */
   readonly replicasWithoutId: string[] = []
   readonly #mode: MetadataMode
   readonly #fileSystem: FileSystem
   readonly #reporter: FindingReporter
   readonly #recoveryPoints: ReadonlyMap<string, bigint>
   readonly #logStarts: ReadonlyMap<string, bigint>
-  /** Only if the checkpoint of the log starts is not sound. */
+  /**
+   * The log start offsets that can still be recovered if their checkpoint is damaged, empty or
+   * missing. It is undefined otherwise.
+   */
   readonly #salvagedStarts: OffsetLookup | undefined
   readonly #highWatermarks: ReadonlyMap<string, bigint>
   readonly #cleaned: ReadonlyMap<string, bigint>
-  /** Undefined for a root of KRaft. */
+  /**
+   * The Kafka releases with ZooKeeper that may have written the directory, as text for a message.
+   * It is undefined for KRaft, and if they are unknown.
+   */
   readonly #olderReleases: string | undefined
+  /** The partitions that a broker's first retention check would empty. */
   readonly #expired: string[] = []
-  /** Names of the checkpoints whose read has failed. */
+  /**
+   * The names of the checkpoints that could not be read because of an I/O error, such as a denied
+   * permission.
+   */
   readonly #denied = new Set<string>()
-  /** Paths of the checkpoints that could not be read for any reason. */
+  /** The paths of the checkpoints that could not be read for any reason. */
   readonly #unread = new Set<string>()
   readonly #logs: MetadataLogs
   readonly #node: NodeLayout
@@ -102,7 +132,7 @@ export class RootFiles implements PlacedRoot {
   #isForeign: boolean | undefined
   #reread: { readonly files: string; readonly metadata: LoadedMetadata | undefined } | undefined
 
-  /** @param named all log directories that were named */
+  /** @param named all log directories that the user named */
   constructor(
     fileSystem: FileSystem,
     dir: string,
@@ -125,7 +155,8 @@ export class RootFiles implements PlacedRoot {
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
     this.#cleaned = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
     this.isBrokers = isDataRoot(fileSystem, dir)
-    // The files that tell the mode are checked by themselves, which reports a failed read.
+    // A failed read is ignored here, because the files that show the mode have checks of their own,
+    // which report it.
     this.#mode = bestEffort(() => modeAmong(fileSystem, dir, named)) ?? 'unknown'
     this.meta = this.#readMeta(named)
     this.#olderReleases = this.isBrokers
@@ -146,7 +177,8 @@ export class RootFiles implements PlacedRoot {
         return new Map()
       }
       if (error instanceof CheckpointNumberError) {
-        // Kafka catches a NumberFormatException, but not what its checkpoint file has already passed to the failure channel.
+        // A bad number has a code of its own. Kafka catches the NumberFormatException, but not the
+        // errors that its checkpoint file has already passed to the failure channel.
         this.#reporter.report('K6-number', { file: path }, error.message)
       } else if (
         name === REPLICATION_OFFSET_CHECKPOINT_NAME &&
@@ -193,7 +225,8 @@ export class RootFiles implements PlacedRoot {
     try {
       const meta = readMetaProperties(this.#fileSystem, path)
       const problem = metaProblem(meta, isKraft)
-      // Only the releases that write into the marker are known to add the id.
+      // Only the releases that write content into the clean shutdown marker are known to add a
+      // missing id.
       if (
         !isKraft &&
         meta.nodeId === undefined &&
@@ -214,9 +247,10 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  /** What this root holds about a partition. */
+  /** Returns the state that this log directory's files give a partition. */
   of({ name: partition, logNames }: Pick<PartitionPath, 'name' | 'logNames'>): PartitionInRoot {
-    // A stop leaves the logs of deleted and stray partitions as they are, and since 4.4 the metadata log.
+    // A shutdown does not close the logs of deleted and stray partitions, nor, since Kafka 4.4, the
+    // metadata log.
     const isClosed =
       this.wasClosed && setAside(partition) === undefined && partition !== METADATA_FOLDER
     return {
@@ -236,7 +270,10 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  /** Names of the partition directories; directories that should not be there are reported. */
+  /**
+   * Returns the names of the partition directories, and reports the directories that should not be
+   * there.
+   */
   partitions(): readonly string[] {
     const names: string[] = []
     for (const name of this.#fileSystem.list(this.dir)) {
@@ -246,7 +283,7 @@ export class RootFiles implements PlacedRoot {
           this.#reporter.report('N5-not-followed', { file: path }, 'it is a symbolic link')
         }
       } else {
-        // A link counts as a partition too: brokers follow it.
+        // A symbolic link counts as a partition too, because brokers follow it.
         if (parsePartitionFolder(name) !== undefined) names.push(name)
         else if (OWN_FOLDERS.includes(name)) continue
         else if (!this.isBrokers) reportUnchecked(this.#fileSystem, path, this.#reporter)
@@ -263,14 +300,20 @@ export class RootFiles implements PlacedRoot {
     return names
   }
 
-  /** Whose metadata gives the configs of a topic: the node's own, or that of its cluster if the node has not learned of the topic. */
+  /**
+   * Returns the metadata that gives the configs of a partition's topic: the node's own, or that of
+   * its cluster if the node has not learned of the topic.
+   */
   layoutFor(partition: string, cluster: NodeLayout | undefined): NodeLayout {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
     if (cluster !== undefined) this.#node.join(cluster)
     return cluster === undefined || this.#node.topic(topic) !== undefined ? this.#node : cluster
   }
 
-  /** Checks the checkpoints against one partition; they have no entries for one that was deleted or set aside. */
+  /**
+   * Checks one verified partition against the checkpoints and the metadata log. A deleted or stray
+   * partition has no entries in them, and is only reported as such.
+   */
   check(report: PartitionReport): void {
     const { partition, logEndOffset, firstBaseOffset = 0n, activeBaseOffset = 0n } = report
     if (report.topicId !== undefined) this.replicas.push(join(this.dir, partition))
@@ -284,7 +327,8 @@ export class RootFiles implements PlacedRoot {
       this.#reporter.report('K13-set-aside', { file: dir }, ASIDE[aside], hint)
       return
     }
-    // All that it lacks is in the directory below.
+    // The partition's files are in a subdirectory, which was reported and explains everything that
+    // it lacks.
     if (report.isTooDeep) return
     this.#checkRemote(report)
     this.#checkAge(report)
@@ -293,7 +337,8 @@ export class RootFiles implements PlacedRoot {
     if (!report.isEndKnown) return
     const name = checkpointName(partition)
     const say = (code: FindingCode, file: string, offset: bigint, message: string): void => {
-      // A running broker may have truncated the log, and written the checkpoint again.
+      // The checkpoint is read again, because a running broker may have truncated the log and
+      // rewritten it meanwhile.
       if (this.#node.currentViewOf(resolve(this.dir)).checkpoint(file).get(name) !== offset) return
       this.#reporter.report(
         code,
@@ -302,7 +347,8 @@ export class RootFiles implements PlacedRoot {
       )
     }
     const logStart = this.#logStarts.get(name)
-    // Without any segment, as in the middle of a full truncation, a broker begins one at the log start.
+    // A log without any segment is not checked. That occurs in the middle of a full truncation, and
+    // a broker then creates a segment at the log start.
     if (logStart !== undefined && report.firstBaseOffset !== undefined) {
       if (logStart > logEndOffset) {
         const message = `log start ${logStart} is beyond the log end ${logEndOffset}`
@@ -344,7 +390,9 @@ export class RootFiles implements PlacedRoot {
     )
   }
 
-  /** Kafka writes the log start of a tiered partition always. */
+  /**
+   * Whether the partition is tiered, in which case Kafka always checkpoints its log start offset.
+   */
   #isTiered(partition: string): boolean {
     return tieringOf(this.#node, join(this.dir, partition)) !== undefined
   }
@@ -360,7 +408,10 @@ export class RootFiles implements PlacedRoot {
     )
   }
 
-  /** Remembers a partition that the first retention check of a broker empties, as it does in an old backup. */
+  /**
+   * Remembers a partition that a broker's first retention check would empty, as happens with an old
+   * backup.
+   */
   #checkAge({ partition, maxTimestamp, records }: PartitionReport): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
     if (records === 0 || maxTimestamp < 0n) return
@@ -373,12 +424,18 @@ export class RootFiles implements PlacedRoot {
     this.#reporter.report('K28-expired', { file: this.dir }, expiryText(this.#expired))
   }
 
-  /** Read when it is needed; absent if the log is not in this log directory. */
+  /**
+   * The metadata log in this log directory, which is read on first use. It is undefined if this
+   * directory has none.
+   */
   get metadata(): LoadedMetadata | undefined {
     return this.#logs(this.dir)
   }
 
-  /** Set if a newer Kafka wrote the metadata log of the node, with the directory of that log. */
+  /**
+   * The details of a Kafka newer than all known releases, if one wrote the node's metadata log,
+   * with the directory of that log. Otherwise it is undefined.
+   */
   get newerKafka(): (NewerKafka & { readonly dir: string }) | undefined {
     const { metadataDir } = this.#node
     if (metadataDir === undefined) return undefined
@@ -392,7 +449,10 @@ export class RootFiles implements PlacedRoot {
     return metadataDir === undefined || isMetadataElsewhere ? undefined : this.#logs(metadataDir)
   }
 
-  /** {@link #nodeMetadata}, which is read again whenever its files have changed. */
+  /**
+   * The node's metadata log as it is now. Unlike {@link #nodeMetadata}, it is read again whenever
+   * its files have changed.
+   */
   get #currentMetadata(): LoadedMetadata | undefined {
     const { metadataDir = this.dir } = this.#node
     const files = fingerprint(this.#fileSystem, join(metadataDir, METADATA_FOLDER))
@@ -401,13 +461,21 @@ export class RootFiles implements PlacedRoot {
     return this.#reread.metadata
   }
 
+  /**
+   * Returns the highest offset that a checkpoint has for a partition, which its log must once have
+   * reached. Returns undefined if none has an entry.
+   */
   endOf(partition: string): bigint | undefined {
     const checkpoints = [this.#recoveryPoints, this.#highWatermarks, this.#logStarts]
     const ends = checkpoints.map((offsets) => offsets.get(partition))
     return ends.reduce((a, b) => (a === undefined || (b !== undefined && b > a) ? b : a))
   }
 
-  /** Reports a metadata log that knows none of several partitions here by its topic id. @returns whether it is one */
+  /**
+   * Reports, once, a metadata log that knows none of the topic ids of several partitions here, and
+   * so seems to be another cluster's.
+   * @returns whether the metadata log is such a foreign one
+   */
   #checkForeignMetadata(): boolean {
     this.#isForeign ??= this.#compareIds()
     return this.#isForeign
@@ -453,9 +521,10 @@ export class RootFiles implements PlacedRoot {
         checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
       return
     }
-    // The id of the metadata log is fixed, and formatting does not write it.
+    // The metadata log needs no `partition.metadata`, because its topic id is fixed, and formatting
+    // does not write it.
     if (partition === METADATA_FOLDER || this.#fileSystem.exists(path)) return
-    // Topics of ZooKeeper's time have ids since 2.8, and then not all.
+    // With ZooKeeper, topics have ids only since Kafka 2.8, and even then not all of them.
     if (this.#mode !== 'kraft') {
       this.replicasWithoutId.push(dir)
       return
@@ -475,7 +544,10 @@ export class RootFiles implements PlacedRoot {
     )
   }
 
-  /** What the marker of a clean stop promises. */
+  /**
+   * Checks what the clean shutdown marker promises of a partition: no partial last batch, a
+   * producer snapshot at the log end, and the recovery point there.
+   */
   #checkClosed(report: PartitionReport, start: bigint, recoveryPoint: bigint | undefined): void {
     const { partition, logEndOffset, tailBytes, hasSnapshotAtEnd, isBeforeProducers } = report
     const broken: string[] = []
@@ -499,7 +571,11 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  /** Reports entries for missing partitions, and who wrote the root if that explains what it lacks. */
+  /**
+   * Makes the checks that need all partitions. It reports checkpoint entries for missing
+   * partitions, the expired partitions, a wrong node id, and the older Kafka release that wrote the
+   * directory, if that explains what it lacks.
+   */
   checkNames(partitions: ReadonlySet<string>): void {
     this.#sayReleases()
     this.#sayExpired()
@@ -520,7 +596,10 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  /** Whether the metadata log has a partition on this node: then more is said of it than that its directory is missing. */
+  /**
+   * Whether the metadata log assigns a partition to this node. Its missing directory then gets a
+   * more specific finding from the check of the placement.
+   */
   #isPlaced(name: string): boolean {
     const { nodeId } = this.meta ?? {}
     if (this.#nodeMetadata?.failure !== undefined) return false
@@ -529,11 +608,15 @@ export class RootFiles implements PlacedRoot {
     return nodeId !== undefined && replicas.includes(nodeId)
   }
 
-  /** A node is in its metadata log when it has its first partition. */
+  /**
+   * Reports a node id that the metadata log does not know. A node that has a partition must have
+   * registered there.
+   */
   #checkNode(): void {
     const { nodeId } = this.meta ?? {}
     if (!this.isBrokers || nodeId === undefined || this.replicas.length === 0) return
-    // The registration of the node may be among the records that were left out.
+    // The registration of the node may be among the unknown records of a newer Kafka, which were
+    // skipped.
     if (this.metadata?.newer?.unknown !== undefined) return
     const nodes = this.metadata === undefined ? [] : nodesIn(this.metadata)
     if (nodes.length === 0 || nodes.includes(nodeId)) return
@@ -568,19 +651,28 @@ const ASIDE: Readonly<Record<Aside, string>> = {
     "a broker renamed the partition as a stray, because the cluster's metadata did not list it",
 }
 
-/** The suffix of a directory that is no longer a replica. */
+/**
+ * Returns the suffix of a retired partition directory, which is no longer a replica, or undefined
+ * for any other.
+ */
 function setAside(partition: string): Aside | undefined {
   const suffix = parsePartitionFolder(partition)?.suffix
   return suffix === '-delete' || suffix === '-stray' ? suffix : undefined
 }
 
-/** The name that a directory has in the checkpoints: a replica that moves between roots has that of its partition. */
+/**
+ * Returns the name that a partition directory has in the checkpoints. A future replica, which is
+ * moving between log directories, has the plain name of its partition.
+ */
 function checkpointName(partition: string): string {
   const folder = parsePartitionFolder(partition)
   return folder?.suffix === '-future' ? `${folder.topic}-${folder.partition}` : partition
 }
 
-/** Whether the node is alone, and its metadata log has lost all topics; other controllers would bring them back. */
+/**
+ * Whether the node is the only voter and its metadata log has no topics. With other controllers,
+ * those would bring the topics back.
+ */
 function hasNoTopics({ voters, topics, failure }: LoadedMetadata): boolean {
   return failure === undefined && voters.length <= 1 && topics.size === 0
 }

@@ -1,3 +1,13 @@
+/**
+ * The main walk of `verify`. It goes through the log directories, partition directories and single
+ * files that the user named, verifies each partition (operations/verify/partition.ts), and checks
+ * it against the files of its log directory (operations/verify/root.ts). At the end it compares the
+ * log directories of each node. The walk is a synchronous generator, which
+ * operations/verify/source.ts drives.
+ *
+ * A finding may come with a `Cure`, the remedy that its hint recommends. The findings of a
+ * partition are held back until it is known which remedies work there.
+ */
 import { dirname, join, resolve, sep } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { bestEffort, isFailedRead } from '../../base/machine-failure.ts'
@@ -65,46 +75,60 @@ import {
 import { countedAfter } from '../../sources/operation.ts'
 import { findEpochAboveMetadata } from '../../sources/start-checks/metadata-epoch.ts'
 
-/** What was checked, without partitions that are being deleted. */
+/** The amount of data that was checked, without the partitions that are being deleted. */
 export interface VerifyTotals {
   readonly partitions: number
   readonly segments: number
-  /** Of the logs, or of the one file, without the zeros that end a log. */
+  /** The size of the `.log` files, or of a single named file, without the zeros that end a log. */
   readonly bytes: number
   readonly batches: number
-  /** Without control records. */
+  /** The number of records, without control records. */
   readonly records: number
 }
 
 export interface VerifyOptions {
   readonly fileSystem: FileSystem
-  /** Decode and decompress every record, too. */
+  /** Whether to decompress and decode every record too. */
   readonly deep: boolean
-  /** False: do not find out what a broker makes of a damaged partition, which takes a second walk over it. */
+  /**
+   * Whether to find out what a broker would do with a damaged partition, which takes a second walk
+   * over it. The default is true.
+   */
   readonly load?: boolean | undefined
-  /** The log directories of each node; by default all are taken for those of one. */
+  /** The log directories of each node. By default all belong to one node. */
   readonly nodes?: readonly (readonly string[])[] | undefined
-  /** The cluster of each log directory that has one, by its absolute path. */
+  /**
+   * The layout of the cluster of each log directory that has one, by the directory's absolute path.
+   */
   readonly layouts?: ReadonlyMap<string, NodeLayout> | undefined
-  /** Of each named `.log` file that another of its log follows, by its absolute path: the base offset of that. */
+  /**
+   * The base offset of the next segment, for each named `.log` file that is followed by another
+   * file of the same log. The key is the file's absolute path.
+   */
   readonly nextBases?: ReadonlyMap<string, bigint | undefined> | undefined
   /** Receives each finding as it is found. */
   readonly onFinding: FindingSink
   /** Receives each partition directory in which damage follows the last intact batch. */
   readonly onDamagedEnd?: ((dir: string) => void) | undefined
-  /** It is asked before each walk over a partition directory, which may be repeated. */
+  /**
+   * Returns an observer for the batches of a partition directory. It is called before each walk
+   * over the directory, and a walk may be repeated.
+   */
   readonly watch?: ((dir: string) => PartitionWatcher | undefined) | undefined
   /**
-   * What other threads do ahead of the walk; absent if it does everything itself.
+   * The results that worker threads compute ahead of the walk. It is absent if there are no
+   * workers.
    * @internal
    */
   readonly ahead?: VerifyAhead
 }
 
 /**
- * Checks partition directories, single files and log directories, and changes nothing: files are opened for reading and links in
- * the directories are not followed. Yields the bytes of logs that are done.
- * @throws NotAPartitionError for a path that is none of these, StorageIoError if it cannot be read
+ * Checks partition directories, single files and log directories, and changes nothing. Files are
+ * opened only for reading, and symbolic links inside the directories are not followed. It yields
+ * the number of log bytes that are done.
+ * @throws NotAPartitionError for a path that is none of these, and StorageIoError if it cannot be
+ * read
  */
 export function* verify(
   paths: readonly (string | ResolvedPath)[],
@@ -118,7 +142,9 @@ export function* verify(
   return run.totals
 }
 
-/** Whether `verify` finds an error or a warning in the files of a partition directory. */
+/**
+ * Whether {@link verifyPaths} finds an error or a warning in the files of a partition directory.
+ */
 export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean {
   let isDamaged = false
   const walk = verify([dir], {
@@ -126,7 +152,8 @@ export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean
     deep: false,
     load: false,
     onFinding: ({ severity, file, code }) => {
-      // Findings of the log directory's files are others' too, and what the metadata says of a partition is no damage of it.
+      // A disagreement with the metadata is no damage of the partition. Neither are findings about
+      // the log directory's files, which concern other partitions too.
       if (code === 'K24-not-in-metadata' || code === 'E6-epoch-above-metadata') return
       isDamaged ||= isAtLeast(severity, 'warning') && (file === dir || file.startsWith(dir + sep))
     },
@@ -136,16 +163,18 @@ export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean
 }
 
 /**
- * Why a broker does not start on a log directory, apart from its partitions and the checkpoints that they need.
+ * Returns the findings that keep a broker from starting on a log directory, apart from those about
+ * its partitions and their checkpoints.
  *
- * @param named all log directories that were named
+ * @param named all log directories that the user named
  */
 export function startProblems(
   fileSystem: FileSystem,
   dir: string,
   named: readonly string[],
 ): readonly Finding[] {
-  // Without the file it may be a copy of some partitions, on which no broker is to start.
+  // Without this file the directory may be a copy of some partitions, on which no broker is meant
+  // to start.
   if (!fileSystem.exists(join(dir, META_PROPERTIES_NAME))) return []
   const findings: Finding[] = []
   const reporter = new FindingReporter((finding) => findings.push(finding))
@@ -156,8 +185,9 @@ export function startProblems(
 }
 
 /**
- * A broker removes a deleted partition, whatever its indexes and checkpoints say. Only what stops the broker before that counts, and
- * damaged batches, which may show a failing disk.
+ * Filters a finding about a deleted partition, which a broker removes whatever its indexes and
+ * checkpoints say. The only findings that count are those that stop the broker before that, and
+ * unreadable files and damaged batches, which may show a failing disk.
  */
 function ofDeletedPartition(found: UnprovenFinding): UnprovenFinding[] {
   const { code, severity } = found.finding
@@ -167,7 +197,9 @@ function ofDeletedPartition(found: UnprovenFinding): UnprovenFinding[] {
   return [{ finding: withCure(found.finding, cure), cure }]
 }
 
-/** Several checks may need the same file, and each of them fails if it cannot be read. */
+/**
+ * Wraps a sink so that an unreadable file is reported once, although several checks may fail on it.
+ */
 function withoutRepeatedUnreadable(onFinding: FindingSink): FindingSink {
   const reported = new Set<string>()
   return (finding, cure) => {
@@ -179,7 +211,7 @@ function withoutRepeatedUnreadable(onFinding: FindingSink): FindingSink {
   }
 }
 
-/** A partition that was checked, where it was then. */
+/** The result of verifying a partition, with the path that it had at that time. */
 interface Walked extends PartitionOutcome {
   readonly partition: PartitionPath
 }
@@ -187,20 +219,26 @@ interface Walked extends PartitionOutcome {
 class VerifyRun {
   readonly #options: VerifyOptions
   readonly #reporter: FindingReporter
-  /** The log directories that were named, by node. */
+  /** The log directories that the user named, grouped by node. */
   readonly #nodes: readonly (readonly string[])[]
   readonly #roots: RootFiles[] = []
   readonly #logs: MetadataLogs
-  /** Topic id by node and topic, and the directory that has it. */
+  /**
+   * The first topic id that was seen for each topic on each node, and the directory that has it.
+   */
   readonly #topicIds = new Map<string, { readonly id: string; readonly dir: string }>()
-  /** Topic by topic id, and the directory that has it. */
+  /** The first topic that was seen for each topic id, and the directory that has it. */
   readonly #topics = new Map<string, { readonly topic: string; readonly dir: string }>()
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
-  /** The log directories around the partitions that are named one by one. */
+  /**
+   * Returns the checks of the log directory that contains a partition which the user named by
+   * itself. Each directory is read once.
+   */
   readonly #around = memoized((root: string | undefined) => {
     const files = this.#rootOf(root, this.#reporter)
     try {
-      // The metadata log is not among the checked partitions, so nothing else reports its failed read.
+      // The metadata log is not among the checked partitions, so nothing else would report that it
+      // cannot be read.
       if (files !== undefined && files.metadata === undefined)
         loadMetadata(this.#options.fileSystem, files.dir)
     } catch (error) {
@@ -208,11 +246,14 @@ class VerifyRun {
     }
     return files
   })
-  /** The same around named `.log` files, which the findings of a log directory do not concern. */
+  /**
+   * Returns the same for a named `.log` file, but discards the findings about the log directory,
+   * which do not concern that file.
+   */
   readonly #aroundFile = memoized((root: string | undefined) =>
     bestEffort(() => this.#rootOf(root, new FindingReporter(() => undefined))),
   )
-  /** The metadata logs of a newer Kafka that have been reported. */
+  /** The metadata logs that were already reported as written by a newer Kafka. */
   readonly #newerLogs = new Set<string>()
   #doneBytes = 0
 
@@ -227,7 +268,11 @@ class VerifyRun {
     return { ...this.#totals }
   }
 
-  /** @param isOnly there is no verdict if it is deleted meanwhile */
+  /**
+   * Verifies one of the named paths.
+   * @param isOnly whether it is the only path. It is then an error if the partition is deleted
+   * meanwhile, because there would be no verdict.
+   */
   *target(target: ResolvedPath, isOnly: boolean): Generator<number, void, void> {
     if (target.kind === 'data-root') yield* this.#root(target)
     else if (target.kind === 'partition') yield* this.#partition(target, isOnly)
@@ -258,7 +303,8 @@ class VerifyRun {
         const partition =
           resolved.get(name) ??
           partitionPath(this.#options.fileSystem, join(absolute, name), path, node)
-        // A partition that is moved meanwhile is checked with its other log directory.
+        // A partition that a broker moves meanwhile is skipped here, and checked with its other log
+        // directory.
         report = (yield* unlessDeleted(
           this.#walk({ ...partition, shown: path, root: undefined }, () => root),
         ))?.report
@@ -282,7 +328,10 @@ class VerifyRun {
     return new RootFiles(this.#options.fileSystem, root, reporter, [], this.#logs)
   }
 
-  /** Whether a newer Kafka wrote the metadata of a partition's node. That is reported once. */
+  /**
+   * Whether a Kafka newer than all known releases wrote the metadata of a partition's node. That is
+   * reported once for each metadata log.
+   */
   #noteNewerKafka({ name, shown }: PartitionPath, root: RootFiles | undefined): boolean {
     const isLoneLog = root === undefined && name === METADATA_FOLDER
     const newer = isLoneLog ? this.#logs(join(shown, '..'))?.newer : root?.newerKafka
@@ -327,7 +376,11 @@ class VerifyRun {
     this.#totals.records += records
   }
 
-  /** Throws PartitionDeletedError. */
+  /**
+   * Verifies a partition or takes a worker's result, passes its findings on, and adds those about
+   * lost offsets and topic ids. Throws PartitionDeletedError if a broker deletes the partition
+   * meanwhile.
+   */
   *#walk(
     named: PartitionPath,
     rootOf: (partition: PartitionPath) => RootFiles | undefined,
@@ -361,7 +414,10 @@ class VerifyRun {
     return { ...walked, report }
   }
 
-  /** Another thread's result for the partition; undefined if it is to be done here. */
+  /**
+   * Returns a worker's result for the partition, or undefined if it must be verified in this
+   * thread.
+   */
   *#takeFromAhead(partition: PartitionPath): Generator<number, Walked | undefined, void> {
     const { ahead } = this.#options
     const outcome =
@@ -369,7 +425,10 @@ class VerifyRun {
     return outcome && { ...outcome, partition }
   }
 
-  /** If a running broker changes the partition meanwhile, it is checked as it is then. */
+  /**
+   * Verifies a partition in this thread. If a running broker changes it meanwhile, it is checked
+   * again in its new state.
+   */
   *#verify(
     named: PartitionPath,
     rootOf: (partition: PartitionPath) => RootFiles | undefined,
@@ -394,7 +453,10 @@ class VerifyRun {
     }
   }
 
-  /** Passes on all findings of a partition, each with a cure that works there. */
+  /**
+   * Passes on all findings of a partition. A remedy that would not work there is replaced by the
+   * one in `instead`.
+   */
   #pass(findings: readonly UnprovenFinding[], instead: Instead): void {
     for (const { finding, cure } of findings) {
       const other = cure?.by && instead[cure.by]
@@ -405,7 +467,8 @@ class VerifyRun {
   #compareTopicId(dir: string, { topicId, partition }: PartitionReport): void {
     const { topic, suffix } = parsePartitionFolder(partition) ?? {}
     if (topic === undefined || topicId === undefined) return
-    // A broker has set it aside because its id is not that of the topic.
+    // A stray directory is skipped, because a broker has retired it for having another id than its
+    // topic.
     if (suffix === '-stray') return
     const namesake = this.#topics.get(topicId)
     if (namesake === undefined) this.#topics.set(topicId, { topic, dir })
@@ -417,7 +480,8 @@ class VerifyRun {
         sharedIdHint(this.#options.fileSystem, [dir, namesake.dir], topicId),
       )
     }
-    // The topic may have been created again since.
+    // A deleted partition may have an older id, because the topic may have been created again
+    // since.
     if (suffix === '-delete') return
     const key = `${this.#nodeOf(dirname(dir))} ${topic}`
     const known = this.#topicIds.get(key)
@@ -432,13 +496,19 @@ class VerifyRun {
     }
   }
 
-  /** A copy that lies outside of any log directory meets only the partitions beside it. */
+  /**
+   * Whether a cluster could load all these partition directories. A copy outside any log directory
+   * is loaded only with the partitions beside it.
+   */
   #mayBeLoadedTogether(...dirs: readonly string[]): boolean {
     const parents = [...new Set(dirs.map((dir) => dirname(resolve(dir))))]
     return parents.length === 1 || parents.every((dir) => isDataRoot(this.#options.fileSystem, dir))
   }
 
-  /** One file: a log by itself, any other against the directory it is in. */
+  /**
+   * Verifies a single named file. A `.log` file is checked by itself, and any other file against
+   * the directory that it is in.
+   */
   *#file({ shown, name, partition }: FilePath): Generator<number, void, void> {
     const dir = dirname(shown)
     const { fileSystem, onFinding } = this.#options
@@ -537,7 +607,10 @@ class VerifyRun {
     reporter.flush()
   }
 
-  /** The number of the node that has a log directory. Any other directory counts to the first. */
+  /**
+   * Returns the index of the node that has a log directory. Any other directory counts as part of
+   * the first node.
+   */
   #nodeOf(root: string): number {
     const isRoot = (dir: string): boolean => resolve(dir) === resolve(root)
     return Math.max(
@@ -546,7 +619,10 @@ class VerifyRun {
     )
   }
 
-  /** What several log directories of one broker must have in common, and what not. */
+  /**
+   * Checks that the log directories of each node agree in their ids, and that no partition is
+   * missing from them or present twice.
+   */
   compareRoots(): void {
     for (const disks of Map.groupBy(this.#roots, ({ dir }) => this.#nodeOf(dir)).values())
       this.#compareDisks(disks)
@@ -555,10 +631,12 @@ class VerifyRun {
 
   #compareDisks(disks: readonly RootFiles[]): void {
     const isOneBroker = compareRoots(disks, this.#reporter)
-    // No broker starts on a directory of copied partitions, so those may repeat the partitions of another.
+    // No broker starts on a directory of copied partitions, so it may repeat the partitions of
+    // another directory.
     const groups = Map.groupBy(disks, (root) => (isOneBroker && root.isBrokers ? 'broker' : root))
     for (const roots of groups.values()) {
-      // A broker may have moved a partition to a log directory that was checked later.
+      // A directory counts only if it still exists, because a broker may have moved it to a log
+      // directory that was checked later.
       const isThere = (dir: string): boolean =>
         roots.length === 1 || this.#options.fileSystem.exists(dir)
       const withoutId = roots.flatMap((root) => root.replicasWithoutId)

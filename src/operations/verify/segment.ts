@@ -1,3 +1,7 @@
+/**
+ * Verifies one segment: a single pass over its `.log` file (operations/verify/log.ts), during which
+ * its offset, time and transaction indexes are checked against the batches.
+ */
 import { dirname, resolve } from 'node:path'
 import {
   dataRootOf,
@@ -23,41 +27,50 @@ import type { PartitionWatcher } from './watcher.ts'
 import { isBeingWritten } from './writer-steps.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 
-/** One segment as a unit of work: its context is plain data. */
+/** A segment to verify, with the facts about its partition that the checks need. */
 export interface SegmentTask {
   readonly files: SegmentFiles
-  /** First offset of the next segment, undefined for the last. */
+  /** The base offset of the next segment, or undefined for the last segment. */
   readonly nextBaseOffset: bigint | undefined
-  /** First offset after the segments before; undefined if they have none. */
+  /** The offset after the last batch of the previous segments, or undefined if they have none. */
   readonly expectedOffset: bigint | undefined
-  /** The log directory is marked as closed in order. */
+  /** Whether the log was closed in a clean shutdown. */
   readonly wasClosed: boolean
-  /** The log start, if the log directory tells a broker not to recover the segment. */
+  /**
+   * The log start offset if a broker would serve the segment without recovering it, and otherwise
+   * undefined. A wrong transaction index then affects consumers.
+   */
   readonly servedFrom?: bigint | undefined
-  /** Its writer knew no time indexes. */
+  /** Whether the segment may be from a Kafka release that wrote no time indexes. */
   readonly mayLackTimeIndex: boolean
   readonly deep: boolean
   readonly isOfNewerKafka?: boolean | undefined
-  /** Of the partition. */
+  /** The partition's check of batch offsets and leader epochs against the neighbouring batches. */
   readonly headers: HeaderCheck
-  /** What other threads know of the log. */
+  /** The batches that worker threads have already verified, or undefined if there are none. */
   readonly ahead: BatchesAhead | undefined
   readonly watcher?: PartitionWatcher | undefined
 }
 
-/** What one segment amounts to. */
+/** The totals of one segment. `size` is the size of its `.log` file in bytes. */
 export interface SegmentReport extends LogTotals {
   readonly size: number
 }
 
-/** Gets each batch after the checks of the segment itself; a marker that it returns is checked against the transaction index. */
+/**
+ * Receives each batch after the checks of the segment itself, for the checks that span segments. If
+ * it returns a transaction marker, that is checked against the transaction index.
+ */
 export interface SegmentFollower {
   batch(sound: SoundBatch, file: string): PassedMarker | undefined
-  /** Something here cannot be read, and was reported. */
+  /** Called for damage, which has already been reported. */
   damaged(): void
 }
 
-/** Walks one segment with its indexes. Undefined if its log cannot be read. Yields the bytes done. */
+/**
+ * Verifies one segment with its indexes, and yields the number of bytes that are done. Returns
+ * undefined if its `.log` file cannot be read.
+ */
 export function* verifySegment(
   fileSystem: FileSystem,
   task: SegmentTask,
@@ -95,7 +108,8 @@ function* walk(
 ): Generator<number, SegmentReport | undefined, void> {
   const { files, nextBaseOffset } = task
   const { baseOffset } = files
-  // Entries of the indexes first: a log that is being written must not seem shorter than what its indexes name.
+  // The indexes are measured before the `.log` file, so that a log which is being written cannot
+  // seem shorter than its indexes say.
   const offsetFile = open(files.offsetIndex, files.hasOffsetIndex)
   const timeFile = open(files.timeIndex, files.hasTimeIndex)
   const txnFile = open(files.txnIndex, files.hasTxnIndex)
@@ -109,7 +123,8 @@ function* walk(
   if (logFile === undefined) return undefined
   const size = logFile.size()
   const canBeLive = nextBaseOffset === undefined && !task.wasClosed
-  // Kafka truncates an index by lowering a count in memory. Until it trims the file, old entries may follow the used ones.
+  // Kafka truncates an index by lowering a count in memory. Until it trims the file, stale entries
+  // may follow the used ones, so the findings about a live index are dropped.
   const mayBeStale = memoized(
     (entries: IndexEntries) =>
       canBeLive && entries.zeroSlots > 0 && isBeingWritten(fileSystem, dirname(files.log)),
@@ -172,6 +187,8 @@ function* walk(
     visitor,
     watcher: task.watcher,
   })
+  // A segment that was cut off at a batch boundary looks intact, but its indexes may have later
+  // offsets.
   const named = [offsetCheck?.lastOffset, timeCheck?.lastOffset]
   if (!totals.isDamaged && nextBaseOffset !== undefined) {
     const { end, lastOffset = baseOffset - 1n } = totals
@@ -198,14 +215,16 @@ function* walk(
 }
 
 /**
- * Whether the last segment was closed, although no log directory says so. Trimmed indexes do not
- * show that, because a writer that has reopened them may not have written to them yet.
+ * Whether the last segment looks cleanly closed, although no clean shutdown marker says so. Trimmed
+ * indexes do not show that, because a writer that has reopened them may not have written to them
+ * yet.
  */
 function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint): boolean {
   const dir = dirname(resolve(files.log))
   if (isBeingWritten(fs, dir)) return false
   if (fs.exists(snapshotPath(dir, logEndOffset))) return true
-  // Segments that were copied by themselves have nothing beside them that a writer leaves.
+  // Segments that were copied by themselves count as closed. They have none of the files beside
+  // them that a writer leaves.
   const isOfWriter = (name: string): boolean =>
     name === PARTITION_LOCK_NAME || name.endsWith(SNAPSHOT_SUFFIX)
   return dataRootOf(fs, dir) === undefined && !fs.list(dir).some(isOfWriter)
@@ -213,7 +232,10 @@ function looksClosed(fs: FileSystem, files: SegmentFiles, logEndOffset: bigint):
 
 const YEAR_MS = 365n * 86_400_000n
 
-/** Reports a newest record that makes retention keep its segment for years, or delete it at once. */
+/**
+ * Reports a largest timestamp that makes retention keep the segment for years, or delete it at
+ * once.
+ */
 function reportAge(file: string, totals: LogTotals, reporter: FindingReporter): void {
   const { maxTimestamp, maxTimestampOffset: offset } = totals
   const isFuture = maxTimestamp > BigInt(Date.now()) + YEAR_MS
@@ -248,7 +270,10 @@ function reportMissing(
   }
 }
 
-/** Reports bytes that are not an entry; true if the file ends in preallocated entries, as one that is being written does. */
+/**
+ * Reports the bytes of an index that are not entries. Returns true if the file ends in preallocated
+ * slots and may still be written.
+ */
 function reportShape(
   entries: IndexEntries,
   canBeLive: boolean,

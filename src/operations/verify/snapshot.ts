@@ -9,12 +9,16 @@ import {
 import type { FindingCode, FindingReporter } from '../../sources/finding.ts'
 
 const HEADER_BYTES = 10
-/** About one and a half million producers; a larger one is not checked against the log. */
+/**
+ * The size of the largest snapshot that is checked, which holds about one and a half million
+ * producers.
+ */
 const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 /**
- * Reads a snapshot and checks it by itself. Returns its entries, undefined if they cannot be read.
- * @param offset the one in the file's name
+ * Reads a producer snapshot for `verify`, and checks its format and the consistency of its entries,
+ * without the log. Returns the entries, or undefined if they cannot be read.
+ * @param offset the offset in the file's name
  */
 export function verifySnapshot(
   fileSystem: FileSystem,
@@ -73,7 +77,7 @@ function verifyEntries(
     if (entry.offsetDelta < 0 || BigInt(entry.offsetDelta) > entry.lastOffset + 1n) {
       wrong(`its last batch spans ${entry.offsetDelta} offsets up to ${entry.lastOffset}`)
     }
-    // In 0.11 a marker of a new epoch left its own offset, and no sequence.
+    // In Kafka 0.11, a marker with a new producer epoch left its own offset and no sequence.
     const isOfMarker = entry.lastSequence < 0 && entry.lastOffset >= 0n && entry.offsetDelta === 0
     if (entry.lastSequence < 0 !== entry.lastOffset < 0n && !isOfMarker) {
       wrong(`its last sequence is ${entry.lastSequence} at offset ${entry.lastOffset}`)

@@ -11,17 +11,20 @@ export interface ThreadedVerifyOptions extends Omit<
   'fileSystem' | 'load' | 'ahead'
 > {
   /**
-   * Threads to use at most. If partitions are handed out, all of them are workers, and this thread puts together what
-   * they find; in one large partition it does its share.
+   * The maximum number of threads. If whole partitions are handed out, all threads are workers, and
+   * the calling thread only collects their findings. With a single large partition, the calling
+   * thread does its share.
    */
   readonly threads: number
-  /** Size of the chunks that a large partition is cut into; for tests. */
+  /** The size of the chunks into which a large partition is split. Only tests set it. */
   readonly chunkBytes?: number
 }
 
 /**
- * Runs {@link verify} on the disk with several threads: the same findings in the same order.
- * @throws what `verify` throws
+ * Runs {@link verifyPaths} on the disk with several threads. Workers check whole partitions, or
+ * chunks of large ones, ahead of the main walk, so the findings and their order are the same as
+ * with one thread.
+ * @throws the errors of `verifyPaths`
  */
 export async function verifyInThreads(
   paths: Parameters<typeof verify>[0],
@@ -30,7 +33,8 @@ export async function verifyInThreads(
 ): Promise<VerifyTotals> {
   const { threads, watch } = options
   const plan = planUnits(diskFileSystem, paths, options)
-  // A watcher sees only the walk of this thread.
+  // With a watcher, no whole partitions are handed out, because it sees only the batches that this
+  // thread walks.
   const partitions = watch === undefined ? plan.partitions : []
   const count = partitions.length
   const workers = new WorkAhead('verify')

@@ -10,9 +10,12 @@ interface Entry {
 }
 
 /**
- * Checks a time index against the batches of its log while they pass: each entry is the largest timestamp so far, with
- * the last offset of the first batch that reached it. Older forms are as legal (docs/formats/releases.md): an offset inside
- * the batch; the last of several messages with one append time; a timestamp that messages of format 0 do not keep.
+ * Checks a time index against the batches of its segment, as `verify` reads them. Each entry must
+ * have the largest timestamp so far, and the last offset of the first batch that reached it.
+ *
+ * Three older forms are legal too (docs/formats/releases.md): an offset inside the batch, the last
+ * of several messages with the same append time, and a timestamp that messages of magic 0 do not
+ * store.
  */
 export class TimeIndexCheck implements LogVisitor {
   readonly entries: IndexEntries
@@ -22,13 +25,16 @@ export class TimeIndexCheck implements LogVisitor {
   #read = 0
   #last: Entry | undefined
   #maxTimestamp = -1n
-  /** Batches could not be read, and the largest timestamp may be theirs. */
+  /** Whether some batches could not be read, so that the largest timestamp may be theirs. */
   #isUncertain = false
-  /** Entries of older brokers. */
+  /**
+   * The number of entries with an offset inside a batch. The next two fields count the other two
+   * older forms.
+   */
   #insideBatch = 0
   #lastOfEqual = 0
   #notStored = 0
-  /** The newest entry has a timestamp that the log does not have. */
+  /** Whether the newest entry has a timestamp that its message, of magic 0, does not store. */
   #isLastNotStored = false
 
   constructor(
@@ -64,7 +70,10 @@ export class TimeIndexCheck implements LogVisitor {
     if (maxTimestamp > this.#maxTimestamp) this.#maxTimestamp = maxTimestamp
   }
 
-  /** The greatest offset of a record in the log when the index was written; undefined if that is not known. */
+  /**
+   * The offset in the last entry, which the log must once have reached. It is undefined if there is
+   * no valid last entry.
+   */
   get lastOffset(): bigint | undefined {
     const { count } = this.entries
     const last = count === 0 ? undefined : this.#entry(count - 1)
@@ -80,8 +89,9 @@ export class TimeIndexCheck implements LogVisitor {
   }
 
   /**
-   * The log has ended.
-   * @param isClosed the segment was rolled, or its log closed, and so its last entry has the largest timestamp
+   * Reports the unmatched entries, and checks the last one. Call it at the end of the segment.
+   * @param isClosed returns whether the segment was rolled or its log closed, in which case the
+   * last entry must have the largest timestamp
    */
   end(totals: LogTotals, isClosed: () => boolean): void {
     while (this.#next !== undefined) {
@@ -124,6 +134,7 @@ export class TimeIndexCheck implements LogVisitor {
     )
   }
 
+  /** Moves to the next entry that is in order, and reports those that are not. */
   #advance(): void {
     this.#next = undefined
     while (this.#read < this.entries.count) {

@@ -7,7 +7,10 @@ import { checkPlacement } from '../../sources/start-checks/placement.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
 import { RootFiles } from './root.ts'
 
-/** Reports the partitions of a chosen topic that a node has lost or has twice, which a walk over their directories cannot see. */
+/**
+ * Reports the partitions of the topics of `verify --topic` that a node has lost or has twice. A
+ * walk over the directories of those topics alone cannot see that.
+ */
 export function checkTopicPlacement(source: Source, onFinding: FindingSink): void {
   if (source.topic === undefined) return
   const { fs } = source
@@ -23,7 +26,8 @@ export function checkTopicPlacement(source: Source, onFinding: FindingSink): voi
       partitions,
     }))
     .filter(({ files }) => files.meta !== undefined)
-  // Only the ids decide here. `groupByNode` takes directories that share a partition for copies of each other.
+  // The directories are grouped by their ids alone. `groupByNode` would take directories that share
+  // a partition for copies of each other.
   const nodes = Map.groupBy(roots, ({ files: { meta } }) => `${meta?.clusterId} ${meta?.nodeId}`)
   for (const node of nodes.values()) {
     const dirs = node.flatMap(({ partitions }) => partitions.map(({ shown }) => shown))

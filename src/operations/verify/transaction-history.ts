@@ -1,16 +1,24 @@
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 
-/** More producers than this are not followed. */
+/** The maximum number of producers whose state `verify` follows. */
 export const MAX_PRODUCERS = 500_000
 
 /**
- * What the batches and markers that have passed prove about transactions. It believes no snapshot, and so it holds in a log with
- * gaps too, where a replay has to start from one. The cleaner removes a marker only after all batches of its transaction.
+ * Records what the batches and markers of a log prove about its transactions, so that `verify` can
+ * check snapshots and transaction indexes against it. Unlike the replay of the producer state
+ * (operations/verify/replay.ts), it never takes state from a snapshot, so it stays valid in a log
+ * with gaps. It relies on the cleaner removing a marker only after all batches of its transaction.
  */
 export class TransactionHistory {
-  /** By producer: the offsets of its first and its newest batch that no marker has followed. */
+  /**
+   * For each producer, the offsets of the first and the newest of its batches that no marker has
+   * followed yet.
+   */
   readonly #undecided = new Map<bigint, { readonly first: bigint; last: bigint }>()
-  /** By producer: the offsets of its newest marker and of its newest committed batch, which is -1 without one. */
+  /**
+   * For each producer, the offset of its newest marker, and that of its newest committed batch or
+   * -1.
+   */
   readonly #decided = new Map<bigint, { readonly marker: bigint; readonly committed: bigint }>()
 
   batch(producerId: bigint, offset: bigint): void {
@@ -20,7 +28,10 @@ export class TransactionHistory {
     else batches.last = offset
   }
 
-  /** @returns the offset of the first batch that it decides */
+  /**
+   * Records a transaction marker.
+   * @returns the offset of the first batch that the marker decides, or undefined if there is none
+   */
   marker(producerId: bigint, offset: bigint, isCommit: boolean): bigint | undefined {
     const batches = this.#undecided.get(producerId)
     const committed = (isCommit ? batches?.last : undefined) ?? this.lastCommitted(producerId)
@@ -30,19 +41,24 @@ export class TransactionHistory {
     return batches?.first
   }
 
-  /** A marker may be among what could not be read. */
+  /**
+   * Forgets the open transactions after damage, because their markers may have been in the
+   * unreadable bytes.
+   */
   damaged(): void {
     this.#undecided.clear()
   }
 
-  /** The offset of the producer's newest committed batch, or -1. */
+  /** Returns the offset of the producer's newest committed batch, or -1 if there is none. */
   lastCommitted(producerId: bigint): bigint {
     return this.#decided.get(producerId)?.committed ?? -1n
   }
 
   /**
-   * How a snapshot at the present offset contradicts the markers, if it does.
-   * @param from a batch below this offset does not prove that its transaction is open
+   * Describes how a snapshot at the current offset contradicts the markers, or returns undefined if
+   * it does not.
+   * @param from the lowest offset at which a batch without a marker proves that its transaction is
+   * open
    */
   contradiction(entries: readonly ProducerSnapshotEntry[], from: bigint): string | undefined {
     const open = new Set<bigint>()

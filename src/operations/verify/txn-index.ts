@@ -20,17 +20,23 @@ interface Entry {
   readonly lastStableOffset: bigint
 }
 
-/** An entry whose last stable offset is to be the start of the next transaction of another producer. */
+/**
+ * An entry whose last stable offset is right only if the next transaction of another producer
+ * begins there. It waits until that batch is seen.
+ */
 interface Awaited {
   readonly entry: Entry
   readonly marker: PassedMarker
 }
 
 /**
- * Checks a transaction index against the abort markers of its segment while they pass. Two more forms are legal: a follower
- * takes several batches in one append, and then the last stable offset after a marker can be where the next transaction of
- * another producer among them begins (`ProducerStateManager.lastStableOffset`); and brokers up to 2.7 entered aborts of
- * transactions without records.
+ * Checks a transaction index against the abort markers of its segment, as `verify` reads them. Each
+ * aborted transaction must have an entry with its producer, its offsets and the last stable offset.
+ *
+ * Two further forms are legal. A follower takes several batches in one append, so the last stable
+ * offset after a marker can be the start of another producer's next transaction among them
+ * (`ProducerStateManager.lastStableOffset`). Brokers up to 2.7 also recorded aborts of transactions
+ * without records.
  */
 export class TxnIndexCheck {
   readonly #entries: IndexEntries | undefined
@@ -42,21 +48,24 @@ export class TxnIndexCheck {
   #next: Entry | undefined
   #read = 0
   #lastOffset = -1n
-  /** All of one producer. */
+  /** The entries that wait for the next transaction. All belong to one producer. */
   #awaited: Awaited[] = []
-  /** After the newest batch. */
+  /** The offset after the newest batch. */
   #nextOffset = -1n
-  /** Markers may be among what could not be read. */
+  /** Whether some bytes could not be read, which may have held markers. */
   #isUncertain = false
 
-  /** @param options.file undefined if there is no index */
+  /** @param options.file the index file, or undefined if the segment has none */
   constructor(options: {
     readonly file: OpenFile | undefined
     readonly path: string
     readonly size: number
     readonly baseOffset: bigint
     readonly nextBaseOffset: bigint | undefined
-    /** The log start, if a broker serves the segment without recovering it. */
+    /**
+     * The log start offset if a broker would serve the segment without recovering it, and otherwise
+     * undefined.
+     */
     readonly servedFrom: bigint | undefined
     readonly reporter: FindingReporter
   }) {
@@ -87,7 +96,12 @@ export class TxnIndexCheck {
     this.#advance()
   }
 
-  /** Kafka: TransactionIndex.sanityCheck */
+  /**
+   * Whether a broker would find the index corrupt and rebuild it, so that its faults never reach
+   * consumers.
+   *
+   * Kafka: TransactionIndex.sanityCheck
+   */
   #isRebuilt(): boolean {
     const { count = 0, zeroSlots = 0 } = this.#entries ?? {}
     for (let n = 0; n < count; n++) if (this.#entry(n).lastOffset < this.#baseOffset) return true
@@ -99,9 +113,10 @@ export class TxnIndexCheck {
     this.#awaited = []
   }
 
-  /** Each batch, before {@link marker} if it is one. */
+  /** Call this for each batch, and for a marker before {@link marker}. */
   batch({ batch, baseOffset, nextOffset }: SoundBatch): void {
-    // What compaction removed may have been the start.
+    // After a gap the waiting entries cannot be judged, because compaction may have removed the
+    // start of that transaction.
     if (baseOffset !== this.#nextOffset) this.#awaited = []
     this.#nextOffset = nextOffset
     const producerId = this.#awaited[0]?.marker.producerId
@@ -156,14 +171,15 @@ export class TxnIndexCheck {
       this.#say('X4-first-offset', at, message, marker.offset)
       return
     }
-    // Missing batches excuse a low last stable offset, but not one that no log has.
+    // Missing batches can explain a low last stable offset, but not a negative one.
     if (entry.lastStableOffset < 0n) {
       const message = `entry ${entry.n} has the negative last stable offset ${entry.lastStableOffset}`
       this.#say('X6-last-stable-offset', at, message, marker.offset)
     }
     if (!marker.isExact) return
     const { gapEnd, firstBatch = marker.offset, firstOffset = marker.offset } = marker
-    // Where the first batches of a transaction are gone, an entry is right if it covers those that are left.
+    // If the first batches of a transaction are gone, an entry is right if it covers those that are
+    // left.
     const coversRest =
       (firstOffset < gapEnd || entry.firstOffset < gapEnd) && entry.firstOffset <= firstBatch
     if (marker.firstOffset === undefined && entry.firstOffset === marker.offset) {
@@ -180,7 +196,11 @@ export class TxnIndexCheck {
     } else this.#wrongLastStableOffset(entry, marker)
   }
 
-  /** @param start where the next transaction of another producer begins, undefined if none does */
+  /**
+   * Judges the waiting entries.
+   * @param start the offset at which the next transaction of another producer begins, or undefined
+   * if none does
+   */
   #settleAwaited(start?: bigint): void {
     for (const { entry, marker } of this.#awaited) {
       if (entry.lastStableOffset !== start) this.#wrongLastStableOffset(entry, marker)
@@ -197,7 +217,7 @@ export class TxnIndexCheck {
     )
   }
 
-  /** The log has ended. */
+  /** Reports the entries that no marker has matched. Call it at the end of the segment. */
   end(): void {
     this.#settleAwaited()
     while (this.#next !== undefined) this.#noSuchAbort()
@@ -278,7 +298,7 @@ export class TxnIndexCheck {
   }
 
   #say(code: FindingCode, position: number | undefined, message: string, offset?: bigint): void {
-    // These entries decide which records a read_committed consumer gets.
+    // These findings concern entries that decide which records a read_committed consumer gets.
     const decides = code.startsWith('X4') || code === 'X5-missing-entry'
     const isServed = this.#servedFrom !== undefined && (offset ?? 0n) >= this.#servedFrom
     const place = { file: this.#path, position, offset, harmsRecords: decides && isServed }

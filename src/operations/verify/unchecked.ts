@@ -4,7 +4,11 @@ import type { FindingReporter } from '../../sources/finding.ts'
 import { isTakenByName, PassedOverSearch } from '../../sources/locate/passed-over.ts'
 import { takingCommand } from '../../sources/locate/passed-over-note.ts'
 
-/** The finding for programs on a directory that lies in a checked one and is no part of it. People get the note of the source. */
+/**
+ * Reports a subdirectory that `verify` skips, because it is no part of the partition or log
+ * directory that contains it. The finding is meant for programs. A person sees the source's note
+ * about the same directory.
+ */
 export function reportUnchecked(fs: FileSystem, dir: string, reporter: FindingReporter): void {
   const search = new PassedOverSearch(fs, [])
   search.addFolder(dir)

@@ -1,12 +1,20 @@
 import type { Batch } from '../../records/batch.ts'
 import type { LogWalk } from '../../storage/index.ts'
 
-/** Sees the batches that `verify` checks in one partition, and so needs no walk of its own. */
+/**
+ * An observer of the batches that `verify` checks in one partition, which lets a caller gather its
+ * own data without a second walk.
+ */
 export interface PartitionWatcher {
-  /** The batches of this segment follow. */
+  /** Called before the batches of each segment. */
   segment(baseOffset: bigint): void
-  /** The batch is valid until this returns, and may have only its header. */
+  /**
+   * Called for each intact batch. The batch is valid only during the call, and may have only its
+   * header, in which case `reader.whole` reads the rest.
+   */
   batch(batch: Batch, reader: Pick<LogWalk, 'whole'>): void
-  /** The walk has ended, and every byte of every segment was in one of the batches. */
+  /**
+   * Called at the end of the walk, but only if every byte of every segment was in an intact batch.
+   */
   complete(): void
 }

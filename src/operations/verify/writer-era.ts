@@ -10,15 +10,17 @@ import type { PartitionFiles } from './folder.ts'
 import type { MetadataMode } from '../../internal-topics/placement/zookeeper.ts'
 
 /**
- * Releases of Kafka that wrote directories with less in them than today's, and how to recognize them. docs/formats/releases.md
- * has the table; what single files look like is with the check of each file.
+ * Recognizes directories that older Kafka releases wrote, so that `verify` does not report the
+ * files that those releases did not have. docs/formats/releases.md has the table. Older forms of a
+ * single file are handled in the check of that file.
  */
 
 export const BEFORE_0_11 = '0.10 or older'
 
 /**
- * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft, and
- * if only the lost `meta.properties` could tell.
+ * Returns the range of releases that can have written a log directory last, as text, if its
+ * metadata was in ZooKeeper. Returns undefined for KRaft, and if only a lost `meta.properties`
+ * could show the release.
  */
 export function zooKeeperReleases(
   fileSystem: FileSystem,
@@ -26,7 +28,8 @@ export function zooKeeperReleases(
   { mode, meta }: { readonly mode: MetadataMode; readonly meta: MetaProperties | undefined },
 ): string | undefined {
   if (mode === 'kraft') return undefined
-  // 2.4 began to write the cluster's id there, 0.11 the checkpoint.
+  // Kafka 2.4 began to write the cluster id into `meta.properties`, and 0.11 added
+  // `log-start-offset-checkpoint`.
   if (meta?.clusterId !== undefined) return '2.4 to 3.9'
   const hasLogStarts = fileSystem.exists(join(root, LOG_START_OFFSET_CHECKPOINT_NAME))
   if (!hasLogStarts) return BEFORE_0_11
@@ -34,9 +37,9 @@ export function zooKeeperReleases(
 }
 
 /**
- * Whether a partition is as brokers before 0.11 left it: they knew neither producers nor leader epochs, and so wrote no
- * snapshots and no checkpoint.
- * @param lastMagic of the newest batch; undefined if there is none
+ * Whether a partition is as brokers before 0.11 left it. They had neither producer state nor leader
+ * epochs, and so wrote no snapshots and no epoch checkpoint.
+ * @param lastMagic the magic of the newest batch, or undefined if there is none
  */
 export function isBeforeProducers(
   fileSystem: FileSystem,

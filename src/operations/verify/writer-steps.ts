@@ -1,3 +1,7 @@
+/**
+ * Keeps `verify` from reporting the intermediate states of a running writer as damage, such as a
+ * segment whose files are half renamed.
+ */
 import { basename, join, resolve } from 'node:path'
 import {
   type Cure,
@@ -18,6 +22,7 @@ import {
 } from '../../storage/index.ts'
 import { isPreallocated } from '../../sources/losses/preallocated.ts'
 
+/** Tests whether a finding matches the state that a writer leaves between two of its steps. */
 type StepTest = (place: FindingPlace, fs: FileSystem, dir: string) => boolean
 
 const activeBaseOf = (fs: FileSystem, dir: string): bigint => segmentBases(fs, dir).at(-1) ?? 0n
@@ -26,9 +31,12 @@ const always: StepTest = () => true
 const isAtLogEnd: StepTest = ({ offset }, fs, dir) =>
   offset === segmentEndOf(fs, dir, activeBaseOf(fs, dir))?.nextOffset
 
-/** The warnings that a writer causes in passing, each with the files that it leaves then. */
+/**
+ * The findings that a running writer causes for a moment, each with a test for the state of the
+ * files at that moment.
+ */
 const STEPS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
-  // The files of a segment are renamed one by one, and its log goes first.
+  // The files of a segment are renamed one by one, and its `.log` file goes first.
   'N4-unfinished-swap': always,
   'I1-orphan-index': ({ offset = 0n }, fs, dir) =>
     fs.exists(join(dir, logFileName(offset, DELETED_SUFFIX))),
@@ -37,9 +45,9 @@ const STEPS: Readonly<Partial<Record<FindingCode, StepTest>>> = {
     fs.exists(file + SWAP_SUFFIX) || basename(file) === timeIndexFileName(activeBaseOf(fs, dir)),
   // A roll creates a segment before its snapshot, and a truncation removes the snapshot first.
   'S5-snapshot-missing': always,
-  // A roll trims a preallocated segment.
+  // A preallocated segment ends in zeros until a roll trims it.
   'L1-zero-tail': ({ file }, fs, dir) => isPreallocated({ fs, dir }, basename(file)),
-  // A snapshot is written in place.
+  // A snapshot is written in place, so the one at the log end may be incomplete.
   'S1-snapshot-format': isAtLogEnd,
   'S1-snapshot-crc': isAtLogEnd,
   // A truncation removes the segments before their epochs, and in Kafka before their snapshots.
@@ -53,9 +61,10 @@ export function isBeingWritten(fs: FileSystem, partitionDir: string): boolean {
 }
 
 /**
- * Passes on the findings of a partition, except those that only show a running writer between two
- * steps of its work. A slow disk can keep it there for longer than `verify` takes to look twice.
- * Without a writer nobody takes the next step, so the same findings count.
+ * A reporter that passes on the findings of a partition, except those that only show a running
+ * writer between two steps of its work. Looking a second time would not be enough, because a slow
+ * disk can keep the writer there for longer. Without a running writer nobody takes the next step,
+ * so the same findings are reported.
  */
 export class BesideWriter extends FindingReporter {
   readonly #fs: FileSystem
