@@ -7,13 +7,17 @@ import { type PartitionPath, partitionPath } from '../locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../locate/source.ts'
 import { folderSource, type RecordSource, type TopicChanges } from './record-source.ts'
 
-/** A log directory may have thousands of entries, so it is not listed at every poll. */
+/**
+ * The minimum interval between two listings of a log directory. It may have thousands of entries,
+ * so it is not listed at every poll.
+ */
 const LISTING_MS = 1000
 
 /**
- * The chosen partitions that appear in the log directories of a source while it is followed. Of a
- * new partition with several replicas, reading begins in the one that is found first.
- * @param read the sources that the reader has already
+ * Watches the log directories of a source for new partitions of the selected topics, for `read
+ * --follow`. If a new partition has several replicas, reading begins in the replica that is found
+ * first.
+ * @param alreadyRead the partitions that the reader has already
  */
 export function addedFolders(source: Source, read: readonly RecordSource[]): TopicChanges {
   const { fs, allReplicas } = source
@@ -22,7 +26,8 @@ export function addedFolders(source: Source, read: readonly RecordSource[]): Top
   const roots = source.chosen.filter((found) => found.kind === 'data-root')
   const present = source.chosen.flatMap(partitionsAt).filter(({ hasLog }) => hasLog)
   const known = new Set(read.flatMap(({ folder }) => (folder ? keyOf(folder) : [])))
-  // What a deleted topic has left on a broker stays unread, but must not hide a new topic of its name.
+  // The directories that a deleted topic has left on a broker stay unread. Their topic ids are
+  // kept, so that they do not hide a new topic of the same name.
   const leftOver = new Map(
     present
       .filter((it) => !known.has(keyOf(it)) && source.chooses(it))

@@ -1,12 +1,22 @@
+/**
+ * Chooses the offsets at which a search for the last records of a log begins, as for `read --last`.
+ * The search tries a short range before the log end first, and ever longer ones until it has found
+ * enough records.
+ */
 import { join } from 'node:path'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { logFileName, LogSegment, type SegmentContext } from '../../storage/index.ts'
 
-/** Reading fewer bytes than these saves less than another attempt costs. */
+/**
+ * The approximate size of the first range. Reading less would save less time than another attempt
+ * costs.
+ */
 const FIRST_BYTES = 256 * 1024
+/** The factor by which the distance from the end grows with each attempt. */
 const GROWTH = 8n
 
+/** The segments and the offset range of a log, as one listing of its directory shows them. */
 export interface ListedLog {
   readonly context: SegmentContext
   /** Base offsets of the segments, rising. */
@@ -18,15 +28,16 @@ export interface ListedLog {
 export interface BackwardSearch {
   readonly startOffset: bigint
   readonly endOffset: bigint
-  /** How many records are sought. */
+  /** The number of records that are sought. */
   readonly count: number
-  /** Only the base offsets of segments are returned. */
+  /** Whether only the base offsets of segments may be returned. */
   readonly isBySegment?: boolean
 }
 
 /**
- * Offsets above `startOffset`, ever further from `endOffset`, at which a search for the last records can begin. Each is in an offset
- * index or begins a segment, so a segment without an index is searched in one piece. A wrong index costs only time.
+ * Yields falling offsets above `startOffset`, each further from `endOffset`, at which the search
+ * can begin. Each is in an offset index or begins a segment, so a segment without an index is
+ * searched at once. A wrong index costs only time.
  */
 export function* backwardStarts(
   log: ListedLog,
@@ -48,7 +59,10 @@ function segmentIndexOf({ bases }: ListedLog, offset: bigint): number {
   return countWhile(bases.length, (index) => (bases[index] ?? 0n) <= offset) - 1
 }
 
-/** The estimate is the average of the segment that holds `offset`. */
+/**
+ * Estimates how many offsets `FIRST_RANGE_BYTES` bytes contain, from the average of the segment
+ * that has `offset`.
+ */
 function offsetsInFirstBytes(log: ListedLog, offset: bigint): bigint {
   const { fs, dir } = log.context
   const index = segmentIndexOf(log, offset)

@@ -2,14 +2,22 @@ import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { indexFrom, offsetAt, type OffsetList, runOf } from '../../base/collections/offset-list.ts'
 
-/** The offsets of the only records that a pass selects. */
+/**
+ * A sorted set of offsets, to which a pass over a partition restricts its records.
+ * `--latest-per-key` uses it for the offsets of the latest records. Lookups are fastest for rising
+ * offsets, because it keeps a cursor. The list stores its offsets in runs, each with a base offset
+ * and small deltas.
+ */
 export class ChosenOffsets {
   readonly list: OffsetList
-  /** The first offset that is not below the one that was asked for last, and its index. */
+  /**
+   * The cursor: the first listed offset that is not below `#asked`, the offset of the last lookup.
+   * `#index` is its index in the list.
+   */
   #next: number | bigint = Infinity
   #index = 0
   #asked: number | bigint = Infinity
-  /** The first offset of the run that has that index, and the index after the run. */
+  /** The base offset of the run that contains `#index`. `#runEnd` is the index after that run. */
   #base = 0
   #runEnd = 0
 
@@ -18,15 +26,15 @@ export class ChosenOffsets {
   }
 
   mayBeIn(batch: Batch): boolean {
-    // A compressed message of an older format does not tell its first offset.
+    // The header of a compressed message of magic 0 or 1 does not have its first offset.
     return batch.magic < MAGIC_VALUE_V2 || this.firstFrom(batch.baseOffset) <= batch.lastOffset
   }
 
   readonly has = (offset: number | bigint): boolean => this.firstFrom(offset) <= offset
 
   /**
-   * The first offset that is not below one, or Infinity. A pass asks for rising offsets, so only its first one needs a
-   * search.
+   * Returns the first listed offset that is not below `offset`, or Infinity if there is none. A
+   * pass asks for rising offsets, so only its first lookup needs a binary search.
    */
   firstFrom(offset: number | bigint): number | bigint {
     if (offset < this.#asked) {
@@ -46,7 +54,7 @@ export class ChosenOffsets {
       this.#base = Number(list.bases[run])
       this.#runEnd = list.starts[run + 1] ?? list.to
     }
-    // Numbers are compared faster.
+    // The offset is kept as a number if that is exact, because numbers compare faster than bigints.
     const next = this.#base + (list.deltas[index] ?? NaN)
     const isExact = index < list.to && Number.isSafeInteger(next)
     this.#next = isExact ? next : (offsetAt(list, index) ?? Infinity)

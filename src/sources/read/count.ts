@@ -1,3 +1,7 @@
+/**
+ * Counts records for `read --count` and for the checks that need only a number. Worker threads may
+ * count pieces, which are byte ranges of a partition (sources/read/pieces/pieces.ts).
+ */
 import { consume, type ConsumeOptions } from './consume.ts'
 import { isDamage } from './damage.ts'
 import { openSelected } from './last-matches.ts'
@@ -9,16 +13,17 @@ import { omissionOf } from '../omission.ts'
 const COUNT_JOB: OutputJob = { kind: 'count' }
 
 /**
- * Counts the selected records of all sources. Batches that are selected whole are counted by their headers, after their
- * checksums were checked. Damage ends only its own partition.
+ * Counts the selected records of all sources. A batch whose records are all selected is counted by
+ * its header, after its checksum was checked. Damage ends only the count of its own partition, and
+ * is reported to `onOmission`.
  */
 export async function countRecords(
   sources: readonly RecordSource[],
   options: Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> & {
     readonly selection: SourceSelection
-    /** Count at most this many of a partition. */
+    /** The maximum number of records to count in one partition. */
     readonly maxRecords: number
-    /** And at most this many of all partitions together. */
+    /** The maximum number of records to count in all partitions together. */
     readonly maxTotal: number
   },
 ): Promise<number> {

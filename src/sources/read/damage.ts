@@ -1,3 +1,4 @@
+/** Helpers for readers that continue after a batch whose records cannot be decoded. */
 import {
   CompressionFailedError,
   CorruptBatchError,
@@ -9,7 +10,10 @@ import {
 import { isMachineFailure } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 
-/** What a damaged batch throws when its records are read. */
+/**
+ * Whether an error from reading a batch's records means that the batch is damaged, and not that the
+ * machine has failed.
+ */
 export function isDamage(error: unknown): error is KafkatsError {
   if (isMachineFailure(error)) return false
   return (
@@ -22,8 +26,8 @@ export function isDamage(error: unknown): error is KafkatsError {
 }
 
 /**
- * The base offset of a batch, or its last offset if the first is unknown. A compressed message of
- * format 0 or 1 has its base offset only in its records, which may be damaged.
+ * Returns the base offset of a batch, or its last offset if the base offset cannot be read. A
+ * compressed message of magic 0 or 1 has its base offset only in its records, which may be damaged.
  */
 export function knownBaseOffset(batch: Batch): bigint {
   try {

@@ -1,14 +1,21 @@
+/**
+ * Chooses the decoder with which `read` prints the records of Kafka's internal topics, such as
+ * `__consumer_offsets`.
+ */
 import { decoderOfTopic, INTERNAL_DECODERS } from '../../internal-topics/internal-topics.ts'
 import type { Encodings } from './record-json.ts'
 
-/** `auto` goes by the topic's name, `none` leaves records as bytes. */
+/**
+ * The values of `--decoder` for internal topics. `auto` chooses by the topic's name, and `none`
+ * leaves records as bytes.
+ */
 export const DECODER_CHOICES = ['auto', ...INTERNAL_DECODERS, 'none'] as const
 
 export type DecoderChoice = (typeof DECODER_CHOICES)[number]
 
 /**
- * The encodings of a topic's records with their decoder, if there is one: whoever asks for base64 or hex wants bytes, unless a
- * decoder is named.
+ * Returns the encodings with the decoder for a topic added, if it has one. A user who asks for
+ * base64 or hex wants the bytes, so `auto` then chooses no decoder.
  */
 export function withDecoder(encodings: Encodings, choice: DecoderChoice, topic: string): Encodings {
   const isText = encodings.key === 'utf8' && encodings.value === 'utf8'

@@ -1,3 +1,12 @@
+/**
+ * Selects records by their content, for flags such as `--key`, `--header`, `--value-regex` and
+ * `--where`.
+ *
+ * A record comes either as a `LogRecord` object or, which is faster, as a row of a `RecordTable`,
+ * which has its positions in the batch's bytes. Besides selecting, a filter collects findings:
+ * facts about the records that it has seen, such as a field that none of them has. They become
+ * notes for the user after the search.
+ */
 import { isUtf8 } from 'node:buffer'
 import type { Batch } from '../../records/batch.ts'
 import type { RecordTable } from '../../records/record-table.ts'
@@ -9,7 +18,10 @@ import { keyFormHint } from './key-form.ts'
 import type { FieldType } from './field-type.ts'
 import { literalsOf } from './pattern.ts'
 
-/** Exact bytes, or a text in lower case that stands for itself in any letter case. */
+/**
+ * A key, header name or header value to match: exact bytes, or a string in lower case that matches
+ * in any letter case.
+ */
 export type Wanted = Uint8Array | string
 
 export function wantedText(text: string, ignoreCase: boolean | undefined): Wanted {
@@ -19,22 +31,25 @@ export function wantedText(text: string, ignoreCase: boolean | undefined): Wante
 /** A header that a record must have. */
 export interface WantedHeader {
   readonly name: Wanted
-  /** Undefined: any value, and null. */
+  /** The value that the header must have. Undefined matches any value, including null. */
   readonly value: Wanted | undefined
 }
 
-/** What a record must have to be selected, as plain data; what is absent does not matter. */
+/**
+ * The criteria that a record must all meet, as plain data. An absent criterion matches every
+ * record.
+ */
 export interface FilterOptions {
-  /** The key is one of them. */
+  /** The keys, of which the record must have one. */
   readonly keys?: readonly Wanted[] | undefined
   readonly keyPattern?: RegExp | undefined
   readonly valuePattern?: RegExp | undefined
   readonly headers: readonly WantedHeader[]
   readonly producerId?: bigint | undefined
   readonly transactional: boolean
-  /** The value is null. */
+  /** Whether the value must be null. */
   readonly tombstones: boolean
-  /** On the value as JSON. */
+  /** The conditions of `--where`, which the value must meet as JSON. */
   readonly conditions: readonly Condition[]
 }
 
@@ -47,7 +62,10 @@ export const NO_FILTER: FilterOptions = {
 const ANY_KEY = { keys: undefined, keyPattern: undefined }
 const ANY_VALUE = { valuePattern: undefined, conditions: [] }
 
-/** A filter for another thread. */
+/**
+ * A filter with its findings, as plain data that can be sent to a worker thread. `known` is
+ * `ConditionFindings.known`.
+ */
 export interface FilterMessage extends FilterOptions {
   readonly known: Uint8Array | undefined
   readonly outcome: Outcome
@@ -57,45 +75,64 @@ export interface FilterMessage extends FilterOptions {
 export interface PrintedRecord {
   readonly keys: readonly Buffer[]
   readonly values: readonly Buffer[]
-  /** The value for conditions. */
+  /** The value as the JSON that conditions are tested on; null for a tombstone. */
   readonly json: Buffer | null
 }
 
+/**
+ * The partition that a filter is applied to. `printed` is present if the records are of an internal
+ * topic and are tested in their decoded form.
+ */
 export interface FilteredPartition {
   readonly name: string
   readonly printed?: ((record: LogRecord) => PrintedRecord | undefined) | undefined
 }
 
-/** What the filters of all partitions of one search have found. */
+/**
+ * The state that the filters of all partitions of one search share, from which the final hint is
+ * made.
+ */
 interface Outcome {
   hasSelected: boolean
-  /** The note for a search that selects nothing, which names a decoder. */
+  /**
+   * The note to print if the search selects nothing. It names a decoder that the records seem to
+   * need.
+   */
   hint?: string | undefined
-  /** The same for decoded keys of another form than the wanted ones. */
+  /**
+   * The note to print in place of an absent `hint`, if the decoded keys have another form than the
+   * wanted ones.
+   */
   keyHint?: string | undefined
   isNoted?: true
 }
 
-/** Each literal takes a pass over the batch, so with more of them it costs less to ask the records. */
+/**
+ * The maximum number of literals of a pattern that are searched for in a batch's bytes. Each takes
+ * a scan of the batch, so with more it costs less to test the records.
+ */
 const MAX_LITERALS = 8
 
 /**
- * Selects records by what is in them. It asks first what costs least: the header of a batch, then whether its bytes have the
- * wanted texts at all, and then each record where it lies. Only what passes is decoded.
+ * Selects records by their content. It makes the cheapest tests first: the header of a batch, then
+ * whether the batch's bytes contain the wanted texts at all, and then each record in place. Only
+ * the records that pass are decoded.
  */
 export class RecordFilter {
   readonly options: FilterOptions
   readonly outcome: Outcome
   readonly #test: ConditionTest | undefined
   readonly #partition: FilteredPartition | undefined
-  /** The part of the options that the stored bytes decide. */
+  /** The part of the options that can be tested on the stored bytes. */
   readonly #stored: FilterOptions
-  /** A selected record contains one text of each list. */
+  /**
+   * The texts that the patterns require. A selected record contains at least one text of each list.
+   */
   readonly #literals: readonly (readonly Buffer[])[]
   #hasSampledKey = false
 
   /**
-   * @param test of the same conditions, whose findings the filter then shares
+   * @param test the compiled test of the same conditions, whose findings this filter then shares
    * @internal
    */
   constructor(
@@ -115,11 +152,12 @@ export class RecordFilter {
       .map((texts) => texts.map((text) => Buffer.from(text)))
   }
 
-  /** Undefined if the options select all records. */
+  /** Returns a filter for the options; undefined if they select all records. */
   static from(options: FilterOptions): RecordFilter | undefined {
     return selectsAll(options) ? undefined : new RecordFilter(options)
   }
 
+  /** Rebuilds a filter in a worker thread. */
   static of({ known, outcome, ...options }: FilterMessage): RecordFilter {
     return new RecordFilter(
       options,
@@ -133,28 +171,38 @@ export class RecordFilter {
     return { ...this.options, known: this.#test?.findings.known, outcome: this.outcome }
   }
 
-  /** It changes whenever a record shows something that the notes depend on. */
+  /**
+   * A string that changes whenever a record adds a finding that the notes depend on. A worker
+   * compares it before and after its work.
+   */
   get version(): string {
     const { hasSelected, keyHint } = this.outcome
     return `${hasSelected || keyHint} ${this.#test?.findings.known.join('')}`
   }
 
+  /** Returns the filter for one partition, which shares its findings with this one. */
   inPartition(partition: FilteredPartition): RecordFilter {
     return new RecordFilter(this.options, this.#test, partition, this.outcome)
   }
 
-  /** The same filter with findings of its own, for records that are not part of the result. */
+  /**
+   * Returns the same filter with findings of its own, for testing records that are not part of the
+   * result.
+   */
   quiet(): RecordFilter {
     return new RecordFilter(this.options, undefined, this.#partition)
   }
 
-  /** The same filter, but not only for tombstones. */
+  /** Returns the same filter without its restriction to tombstones. */
   withAnyValue(): RecordFilter {
     const options = { ...this.options, tombstones: false }
     return new RecordFilter(options, this.#test, this.#partition, this.outcome)
   }
 
-  /** What is left of the filter if keys, values or headers are decoded later; undefined if nothing is. */
+  /**
+   * Returns the filter without its criteria on the keys, values or headers that are decoded later;
+   * undefined if no criterion is left.
+   */
   without({
     key,
     value,
@@ -172,7 +220,10 @@ export class RecordFilter {
     })
   }
 
-  /** The part of the filter that takes all records of a key or none; undefined if it has no such part. */
+  /**
+   * Returns the part of the filter that tests only the key, and so takes all records of a key or
+   * none; undefined if there is no such part.
+   */
   ofKeys(): RecordFilter | undefined {
     const { keys, keyPattern } = this.#stored
     return this.#part({ ...NO_FILTER, keys, keyPattern })
@@ -182,12 +233,15 @@ export class RecordFilter {
     return selectsAll(options) ? undefined : new RecordFilter(options, this.#test, this.#partition)
   }
 
-  /** Whether its conditions have met a value that is not JSON. */
+  /** Whether the conditions were tested on a value that is not JSON. */
   get hasUnparsed(): boolean {
     return this.#test?.findings.hasUnparsed === true
   }
 
-  /** Tells of values that were not JSON, and of fields that no record had. Call it after the search; it repeats nothing. */
+  /**
+   * Reports the values that were not JSON, and the fields that no record had. Call it after the
+   * search. It reports each finding only once.
+   */
   noteFindings(onNote: (text: string) => void): void {
     this.#test?.findings.note(onNote)
     this.noteHint(onNote)
@@ -198,7 +252,7 @@ export class RecordFilter {
     return this.#test?.findings
   }
 
-  /** Names a decoder to try if nothing was selected. It is part of {@link noteFindings}. */
+  /** Suggests a decoder if no record was selected. {@link noteFindings} calls this too. */
   noteHint(onNote: (text: string) => void): void {
     const { hasSelected, keyHint, hint = keyHint, isNoted } = this.outcome
     if (hasSelected || isNoted || hint === undefined) return
@@ -206,21 +260,27 @@ export class RecordFilter {
     onNote(hint)
   }
 
-  /** Whether a batch can hold such records, by its header. */
+  /** Whether a batch may have selected records, judged by its header. */
   acceptsHeader(batch: Batch): boolean {
     const { producerId, transactional } = this.options
     if (transactional && !batch.isTransactional) return false
     return producerId === undefined || batch.producerId === producerId
   }
 
-  /** Whether a batch can hold such records, by its decompressed bytes. */
+  /**
+   * Whether a batch may have selected records, judged by its decompressed bytes from `start` to
+   * `end`.
+   */
   mayBeIn(bytes: Buffer, start: number, end: number): boolean {
     if (this.#literals.length === 0) return true
     const payload = bytes.subarray(start, end)
     return this.#literals.every((texts) => texts.some((text) => payload.includes(text)))
   }
 
-  /** Whether {@link confirms} has to see a row. It decodes nothing, and adds no findings. */
+  /**
+   * The first test of a row: whether it may be selected or add a finding, so that {@link confirms}
+   * has to see it. It decodes nothing, and adds no findings.
+   */
   mayAccept(table: RecordTable, row: number, valueType?: FieldType): boolean {
     const { keys, keyPattern, valuePattern, headers, tombstones, conditions } = this.#stored
     const payload = table.bytes
@@ -239,7 +299,10 @@ export class RecordFilter {
     )
   }
 
-  /** Whether a row that {@link mayAccept} has just let through is selected, if its batch is. */
+  /**
+   * The second test of a row, right after {@link mayAccept} has let it through: whether it is
+   * selected, provided that its batch is.
+   */
   confirms(table: RecordTable, row: number, valueType?: FieldType): boolean {
     if (this.#partition?.printed !== undefined) return this.accepts(table.record(row))
     if (this.#test === undefined || this.#test.isPlainMatch) return this.#select()
@@ -248,7 +311,7 @@ export class RecordFilter {
     return json !== null && this.#test.holds(json, place, valueType) && this.#select()
   }
 
-  /** Whether a record is selected, if its batch is. */
+  /** Whether a record is selected, provided that its batch is. */
   accepts(record: LogRecord, valueType?: FieldType): boolean {
     const { keys, headers, tombstones } = this.options
     if (keys !== undefined && !this.#hasSampledKey) this.#sampleKey(record)
@@ -267,7 +330,10 @@ export class RecordFilter {
     return json !== null && this.#test.holds(json, place, valueType) && this.#select()
   }
 
-  /** The first decoded key of a partition always comes as a record, and never as a row. */
+  /**
+   * Compares the form of a partition's first decoded key with the wanted keys, for `keyHint`. That
+   * key always comes as an object, and never as a row.
+   */
   #sampleKey(record: LogRecord): void {
     const key = record.keyJson === undefined ? null : (record.innerKey ?? record.key)
     if (key === null) return
@@ -281,7 +347,11 @@ export class RecordFilter {
     return (this.outcome.hasSelected = true)
   }
 
-  /** A pattern sees only the inner key, or else `a` would match the `start` of every window. */
+  /**
+   * Whether a key matches. For a windowed key of Kafka Streams, `inner` is the key without the
+   * window. A pattern is tested only on that, or else `a` would match the word `start` in every
+   * window.
+   */
   #takesKey(key: Buffer | null, inner = key): boolean {
     const { keys, keyPattern } = this.options
     const isKey = (wanted: Wanted): boolean =>

@@ -2,14 +2,23 @@ import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { FilteredPartition, FilterOptions } from './filter.ts'
 import { derivedSource, type RecordSource } from './record-source.ts'
 
-/** How a filter sees the records of an internal topic. */
+/**
+ * How the records of a topic are decoded for a filter, if it is one of Kafka's internal topics.
+ * `decoder` is undefined for any other topic.
+ */
 export interface InternalForm {
   readonly decoder: InternalDecoder | undefined
-  /** The command prints them with that decoder. */
+  /**
+   * Whether the command prints the records with that decoder, so that keys and patterns must match
+   * the printed text too.
+   */
   readonly isPrinted: boolean
 }
 
-/** The same source, whose filter knows the partition. */
+/**
+ * Wraps a source so that the filter of each selection is bound to this partition. The filter then
+ * names the partition in its messages, and sees the records of an internal topic decoded.
+ */
 export function filteredSource(source: RecordSource, form: InternalForm): RecordSource {
   return derivedSource(source, {
     open: async ({ filter, ...selection }) => {
@@ -24,7 +33,8 @@ async function partitionOf(
   { keys = [], keyPattern, valuePattern, conditions }: FilterOptions,
   { decoder, isPrinted }: InternalForm,
 ): Promise<FilteredPartition> {
-  // Decoding is slow, and each printed key has a brace.
+  // Decoding is slow, so it is skipped for wanted keys that cannot be a printed key. Every printed
+  // key has a brace.
   const needsTexts =
     (keyPattern ?? valuePattern) !== undefined || keys.some((key) => Buffer.from(key).includes('{'))
   if (decoder === undefined || !(conditions.length > 0 || (isPrinted && needsTexts)))

@@ -1,3 +1,8 @@
+/**
+ * Remembers the last batches that `read --follow` has delivered from a partition, so that the read
+ * can continue at the right offset after the log is truncated, or after it moves to another
+ * replica.
+ */
 import { join } from 'node:path'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -12,26 +17,36 @@ import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import type { SelectedBatch } from './record-pass.ts'
 import { knownBaseOffset } from './damage.ts'
 
+/** The minimum number of batches that are remembered. Up to twice as many are kept. */
 const REMEMBERED = 1000
 
-/** A batch that was read, as it was then. */
+/** The place and the header of a batch at the time when it was delivered. */
 interface SeenBatch {
   readonly segment: string
   readonly position: number
-  /** The fields that change when another batch takes its place. */
+  /** A copy of the batch's header, which differs if another batch has taken its place. */
   readonly header: Buffer
   readonly baseOffset: bigint
   readonly lastOffset: bigint
 }
 
-/** The last batches that a reader of a growing log has delivered. They show what a truncation has left, and what another replica shares. */
+/**
+ * The last batches that a read of a growing log has delivered. Comparing them with the files shows
+ * how much a truncation has left, and how much another replica shares.
+ */
 export class FollowedBatches {
-  /** The offset after the last of them, or a later one at which reading has begun. */
+  /** The offset after the last delivered batch, or a later offset at which reading has begun. */
   nextOffset = 0n
-  /** Batches below this offset were delivered, but a truncation among them cannot be located. */
+  /**
+   * The offset below which delivered batches were forgotten, so that a truncation among them cannot
+   * be located; -1 if none were.
+   */
   forgottenEnd = -1n
   #seen: SeenBatch[] = []
-  /** The leader epochs below {@link nextOffset}. One may seem to begin early, among batches that were not selected. */
+  /**
+   * The leader epochs below {@link nextOffset}. An epoch's start may be too low, among batches that
+   * were not selected.
+   */
   #epochs: EpochEntry[] = []
 
   get lastEpoch(): number {
@@ -51,8 +66,8 @@ export class FollowedBatches {
   }
 
   /**
-   * Forgets the batches from an offset on.
-   * @param epochs those of the log, if they are known
+   * Makes reading continue at `offset`, and forgets the batches from there on.
+   * @param epochs the log's leader epochs, if they are known
    */
   beginAt(offset: bigint, epochs: readonly EpochEntry[] = []): void {
     this.#seen = this.#seen.filter(({ lastOffset }) => lastOffset < offset)
@@ -61,14 +76,17 @@ export class FollowedBatches {
     this.nextOffset = offset
   }
 
+  /** Whether the last delivered batch has not been truncated away in a partition. */
   isLastIn(partition: ListedPartition): boolean {
     const last = this.#seen.at(-1)
     return last === undefined || isKept(last, partition)
   }
 
   /**
-   * The offset after the last batch that is still there.
-   * @param isNew the directory was created again, so that it is read from its start if it has none of them
+   * Returns the offset at which reading continues in a new listing of the directory: the one after
+   * the last delivered batch that is still there.
+   * @param isNew whether the directory was created again. It is then read from its start if it has
+   * none of the batches.
    */
   continuationIn(partition: ListedPartition, isNew: boolean): bigint {
     const kept = this.#seen.findLast((batch) => (isNew ? isThere : isKept)(batch, partition))
@@ -77,8 +95,9 @@ export class FollowedBatches {
   }
 
   /**
-   * The batches as another replica has them, up to the offset at which it diverges. Its segments may
-   * begin at other offsets, and may be compacted further or less far.
+   * Returns the remembered batches as another replica has them, up to the offset at which that
+   * replica diverges. Its segments may begin at other offsets, and may be compacted further or less
+   * far.
    */
   sharedWith({ fs, dir }: ListedPartition): FollowedBatches {
     const shared = new FollowedBatches()
@@ -110,7 +129,10 @@ export class FollowedBatches {
   }
 }
 
-/** The offset from which two logs have different leader epochs, as in KIP-279; undefined if they do not show one. */
+/**
+ * Returns the offset from which two logs have different leader epochs, as in KIP-279; undefined if
+ * their epochs show no divergence.
+ */
 function findDivergence(a: readonly EpochEntry[], b: readonly EpochEntry[]): bigint | undefined {
   if (a[0] === undefined || b[0] === undefined) return undefined
   const common = a.findLast(({ epoch }) => b.some((each) => each.epoch === epoch))
@@ -121,21 +143,30 @@ function findDivergence(a: readonly EpochEntry[], b: readonly EpochEntry[]): big
   return endOfA === undefined ? endOfB : lowest(endOfA, endOfB)
 }
 
-/** Whether two batches with common offsets are not the same one, even if the cleaner has rewritten either. */
+/**
+ * Whether two batches with overlapping offsets are different batches, allowing that the cleaner may
+ * have rewritten either.
+ */
 function areUnrelated(a: Batch, b: Batch): boolean {
   if (!(a instanceof RecordBatch && b instanceof RecordBatch)) return false
   if (a.baseOffset !== b.baseOffset || a.lastOffset !== b.lastOffset) return true
   return a.crc !== b.crc && a.count === b.count && !a.hasDeleteHorizon && !b.hasDeleteHorizon
 }
 
-/** Retention and compaction may remove a batch of an earlier segment, but only a truncation replaces it. */
+/**
+ * Whether a delivered batch has not been truncated away. Retention and compaction may remove a
+ * batch of an earlier segment, but only a truncation replaces it.
+ */
 function isKept(batch: SeenBatch, partition: ListedPartition): boolean {
   if (isThere(batch, partition)) return true
   const isEarlier = batch.segment < (partition.fs.logNames.at(-1) ?? '')
   return isEarlier && ifIntact(() => isReplaced(batch, partition)) !== true
 }
 
-/** Whether the offsets of a batch now belong to one that the cleaner cannot have made of it. */
+/**
+ * Whether the offsets of a delivered batch belong to another batch by now, which cannot be the
+ * cleaner's rewrite of it.
+ */
 function isReplaced(
   { header, baseOffset, lastOffset }: SeenBatch,
   { fs, dir }: ListedPartition,
@@ -156,6 +187,7 @@ function isReplaced(
   return false
 }
 
+/** Whether a delivered batch still has the same header at the same position of the same file. */
 function isThere({ segment, position, header }: SeenBatch, { fs, dir }: ListedPartition): boolean {
   if (!fs.logNames.includes(segment)) return false
   const file = ifIntact(() => fs.current.open(join(dir, segment), 'read'))

@@ -1,7 +1,8 @@
 /**
- * To suggest a decoder, a search samples the records that it reads anyway. It shows each
- * partition's first records to `formats/decode/decoder-hint.ts`, so the command reads the
- * partition's first piece itself, and does not take it from a worker.
+ * Suggests a decoder when a search finds nothing. For that it samples the first records of each
+ * partition, which the search reads anyway, and shows them to formats/decode/decoder-hint.ts. The
+ * command must therefore read a partition's first piece (a byte range, see
+ * sources/read/pieces/pieces.ts) itself, and not take it from a worker.
  */
 import { DecompressedTooLargeError } from '../../base/errors.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -11,12 +12,18 @@ import type { FilterOptions } from './filter.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 import { watchedSource } from './watched-source.ts'
 
-/** Says which decoder a filter may need for a stored record, in words that follow a topic's name. */
+/**
+ * Returns advice on the decoder that a filter may need for a stored record, or undefined. The text
+ * completes a sentence that begins with the topic's name.
+ */
 export type HintFor = (record: LogRecord, filter: FilterOptions) => string | undefined
 
 export const SAMPLE_RECORDS = 10
 
-/** The same source, whose first records give the filter its hint for a search that finds nothing. */
+/**
+ * Wraps a source so that its first records give the filter its hint, which is printed if the search
+ * finds nothing.
+ */
 export function hintedSource(
   source: RecordSource,
   selection: SourceSelection,
@@ -29,7 +36,8 @@ export function hintedSource(
   return watchedSource(source, (event) => {
     if (left === 0 || outcome.hasSelected || outcome.hint !== undefined) return
     if (event.kind === 'cut') {
-      // The sample ends with its piece, so that it does not depend on which thread reads the next one.
+      // A `cut` event begins a piece. The sample ends with its first piece, so that it does not
+      // depend on which thread reads the next one.
       if (left < SAMPLE_RECORDS) left = 0
       else {
         const { skip } = event

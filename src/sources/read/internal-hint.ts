@@ -1,4 +1,7 @@
-/** Finds the records of Kafka's internal topics in a log whose name does not tell its topic. */
+/**
+ * Recognizes the records of Kafka's internal topics in a log whose directory name does not show its
+ * topic, so that a command can suggest the right `--decoder`.
+ */
 import { bestEffort } from '../../base/machine-failure.ts'
 import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import { INTERNAL_DECODERS, type InternalDecoder } from '../../internal-topics/internal-topics.ts'
@@ -10,10 +13,13 @@ import type { RecordSource } from './record-source.ts'
 
 const SAMPLED_RECORDS = 10
 const SAMPLED_BATCHES = 100
-/** A hint is not worth decompressing more. */
+/** The maximum decompressed size of a sampled batch. A hint is not worth decompressing more. */
 const MAX_SAMPLE_BYTES = 1024 * 1024
 
-/** The decoders that read all of the first records of a log; undefined if no record was found. */
+/**
+ * Returns the decoders that can read all of the first records of a log; undefined if no record was
+ * found.
+ */
 export function findDecoders({
   partition: { fs, dir },
   segment,
@@ -36,7 +42,10 @@ export function findDecoders({
   return records === 0 ? undefined : decoders
 }
 
-/** Names the decoder for the first log with records that is not named like a partition, if one fits. */
+/**
+ * Returns a note that suggests a decoder, if one fits the first non-empty log whose directory is
+ * not named like a partition. The list is empty otherwise.
+ */
 export function decoderNotes(sources: readonly RecordSource[]): string[] {
   for (const { folder } of sources) {
     if (folder === undefined || folder.partition >= 0) continue
@@ -52,7 +61,8 @@ export function decoderNotes(sources: readonly RecordSource[]): string[] {
 }
 
 function isReadBy(decoder: InternalDecoder, record: LogRecord): boolean {
-  // Each type begins with a small number, so no codec is loaded for text.
+  // Every internal record begins with a small version number, so this test avoids loading a decoder
+  // for plain text.
   if (record.key === null ? record.value?.[0] !== 1 : record.key[0] !== 0) return false
   return decodeInternalRecord(decoder, record).kind === 'record'
 }

@@ -1,3 +1,8 @@
+/**
+ * Lets segment files that the user has named one by one be read as one log, a `JoinedLog`. Each
+ * file has its own pass, which is one ordered walk over its records. But a start offset must be
+ * checked against the whole log, and a transaction may end in a later file.
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { JoinedLog, SegmentFile } from '../locate/joined-log.ts'
@@ -10,16 +15,19 @@ import type { TransactionLookahead } from './transaction-lookahead.ts'
 import type { TransactionView } from './transaction-view.ts'
 import { memoized } from '../../base/collections/memoized.ts'
 
-/** One of several named files that are one log. */
+/** One file of a joined log, with the reader that all its files share. */
 export interface JoinedPart {
   readonly reader: JoinedReader
   readonly file: SegmentFile
 }
 
-/** What the passes over the files of a {@link JoinedLog} share: its range and its transactions. */
+/**
+ * The state that the passes over the files of a {@link JoinedLog} share: the log's offset range and
+ * its transactions.
+ */
 export class JoinedReader {
   readonly log: JoinedLog
-  /** The files of one directory share its listing. */
+  /** Returns the `LivePartition` of a directory, so that all files in it share one listing. */
   readonly liveOf = memoized((partition: PartitionPath) => new LivePartition(partition))
   readonly #logStartOffset: bigint
   #transactions: TransactionView | undefined
@@ -32,8 +40,9 @@ export class JoinedReader {
   }
 
   /**
-   * Where a pass over a file begins for an offset of the log; undefined if the offset is in a later
-   * file. Throws OffsetOutOfRangeError for an offset outside the log.
+   * Returns the offset at which the pass over a file begins, for a start offset in the whole log;
+   * undefined if that offset is in a later file. Throws OffsetOutOfRangeError for an offset outside
+   * the log.
    */
   startIn(file: SegmentFile, own: RecordReader, offset: bigint): bigint | undefined {
     const { log } = this
@@ -51,17 +60,22 @@ export class JoinedReader {
     return !isLast && offset >= span.to ? undefined : own.nearest(offset)
   }
 
-  /** Whether a pass over a file takes {@link transactions}, and does not look for them in the file's own directory. */
+  /**
+   * Whether the pass over a file uses the shared {@link transactions}, instead of looking for them
+   * in the file's own directory.
+   */
   decidesFor(own: PartitionPath, { follow, last }: SourceSelection): boolean {
     const { dir, origin, isChosen } = this.log.whole
-    // A segment in a log directory has a high watermark, which the renamed files beside it lack.
+    // A segment in a log directory uses its own directory, because that has a high watermark, which
+    // the renamed files beside it lack.
     if (own.dir !== dir) return own.root === undefined
-    // These passes begin at a producer snapshot, or have to see what is appended.
+    // A pass that follows has to see what is appended. A pass for the last records or for remote
+    // segments begins at a producer snapshot instead of scanning the whole log.
     const isRemote = origin.isOverNetwork || origin.remotePart !== undefined
     return follow !== true && (isChosen === true || (last === undefined && !isRemote))
   }
 
-  /** The log is walked once, however many files it has. */
+  /** Returns the transactions of the whole log, which is scanned once however many files it has. */
   transactions(selection: SourceSelection): TransactionView {
     const { from } = this.log.placed[0]
     return (this.#transactions ??= this.#onWhole(selection, (it) => it.viewTransactions(from)))
@@ -83,7 +97,10 @@ export class JoinedReader {
     })
   }
 
-  /** Names the gaps between the files that lie in a range; undefined without any. */
+  /**
+   * Returns a message that names the gaps between the files within a selection; undefined if there
+   * are none.
+   */
   gapsText({ startAt, endOffset }: SourceSelection): string | undefined {
     if (startAt === 'latest') return undefined
     const gaps = this.log.gaps().flatMap((gap) => {

@@ -1,17 +1,26 @@
+/**
+ * Helps a user whose `--key` matches nothing because the topic's keys are structured, such as
+ * `{"id":95}`, and the wanted key is not.
+ */
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** JSON, or what Connect's StringConverter makes of a struct. */
+/**
+ * Matches a structured key: JSON, or the text that Kafka Connect's StringConverter makes of a
+ * struct.
+ */
 const STRUCTURED = /^(?:\{\s*"|\[.*\]$|".*"$|Struct\{)/s
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.]*/g
 const STRUCT_VALUE = /(?<==)[^,}]*/g
-/** Longer keys are shown only in part. */
+/** The number of bytes of a key that a hint shows. */
 const MAX_BYTES = 200
 
 /**
- * Shows a key with fields to someone who has searched for keys of another form, such as `95` for
- * `{"id":95}`. The words follow the name of a topic or partition.
+ * Returns a hint that shows a structured key to a user who has searched for keys of another form,
+ * such as `95` for `{"id":95}`. The text completes a sentence that begins with the name of a topic
+ * or partition. Returns undefined if the key is plain, or a wanted key has its form.
  *
- * @param wanted bytes, or texts in lower case that stand for any letter case
+ * @param wanted the keys that were searched for: bytes, or strings in lower case that match in any
+ * letter case
  */
 export function keyFormHint(
   key: Buffer,
@@ -32,7 +41,10 @@ export function keyFormHint(
   return `has keys that look like ${sample}${isCut ? '…' : ''}; ${advice}`
 }
 
-/** The words and numbers in a plain key, or in the values of a key with fields, in lower case. Escapes count as gaps. */
+/**
+ * Returns the words and numbers in a plain key, or in the values of a structured key, in lower
+ * case. An escape sequence separates words.
+ */
 export function wordsOfKey(key: Uint8Array | string): string[] {
   const text = Buffer.from(key).toString()
   const values: string[] = []
@@ -48,11 +60,18 @@ function replaceValues(key: string, replace: (value: string) => string): string 
     : key.replace(STRING_OR_NUMBER, (text, colon?: string) => (colon ? text : replace(text)))
 }
 
+/**
+ * Returns a key with each value replaced by `""` or `0`, so that keys of the same structure become
+ * equal.
+ */
 function formOf(key: string): string {
   return replaceValues(key, (value) => (value.startsWith('"') ? '""' : '0'))
 }
 
-/** Undefined unless the key has one value, whose place the text can take. */
+/**
+ * Returns the structured key with `text` in place of its value; undefined unless it has exactly one
+ * value, whose place the text can take.
+ */
 function withOnlyValue(key: string, text: string): string | undefined {
   if (/[{["]/.test(text) || Buffer.byteLength(text) >= MAX_BYTES) return undefined
   let count = 0

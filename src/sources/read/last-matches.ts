@@ -1,29 +1,41 @@
+/**
+ * Implements `--last N` together with a filter or a time range, where the last N matching records
+ * cannot be counted from batch headers. A first pass, which is one ordered walk over a partition,
+ * finds the offset of the first of them, and the real read begins there.
+ * sources/read/last-records.ts handles `--last` when every record counts.
+ */
 import { OffsetOutOfRangeError } from '../../base/errors.ts'
 import { isDamage } from './damage.ts'
 import type { SourcePass } from './record-pass.ts'
 import type { RecordSource, SourceSelection } from './record-source.ts'
 
-/** What a first pass has found of the last records that are selected. */
+/** The result of the first pass. */
 export interface LastRecords {
-  /** At most `selection.last`. */
+  /** The number of records that were found, which is at most `selection.last`. */
   readonly count: number
-  /** Makes a selection begin with them, or before damage that may have hidden one. */
+  /**
+   * The fields that make a selection begin at those records, or before damage that may have hidden
+   * one.
+   */
   readonly start: Pick<SourceSelection, 'startAt' | 'last'>
 }
 
-/** The last selected offsets of a range. */
+/** The offsets of the last selected records in a range. */
 interface Found {
   readonly offsets: readonly bigint[]
   /** The offset of an open transaction at which the search has stopped. */
   readonly stopsAt?: bigint | undefined
 }
 
-/** Stands for the offset of a record that may have a false one, and that no other record precedes. */
+/**
+ * A stand-in for the offset of a record whose offset may be false, and before which no other record
+ * was found.
+ */
 const UNKNOWN_OFFSET = -1n
 
 /**
- * Opens a source. With a filter or a range of time, `last` counts the records that are selected: a first pass finds the offset
- * that they begin with. Throws what opening throws.
+ * Opens a pass over a source, in which `last` counts the selected records even with a filter or a
+ * time range. Commands use this in place of `source.open`, and it throws the same errors.
  */
 export async function openSelected(
   source: RecordSource,
@@ -38,12 +50,15 @@ export async function openSelected(
   return source.open({ ...selection, ...start, wantsEarlier })
 }
 
-/** Whether all records are selected, so that a source can count the last ones by itself. */
+/**
+ * Whether the selection has no filter and no time range, so that a source can count the last
+ * records by itself.
+ */
 function isWhole({ filter, startTimestamp, endTimestamp }: SourceSelection): boolean {
   return (filter ?? startTimestamp ?? endTimestamp) === undefined
 }
 
-/** Makes the first pass. */
+/** Makes the first pass, and returns where the last `selection.last` selected records begin. */
 export async function findLast(
   source: RecordSource,
   selection: SourceSelection,
@@ -60,19 +75,29 @@ export async function findLast(
   return { count: offsets.length, start }
 }
 
-/** Without any record, the pass begins at the open transaction, so that it names it. */
+/**
+ * Returns the result for the offsets that were found. If there are none, the read begins at the
+ * open transaction, if any, so that it reports that.
+ */
 function beginningWith({ offsets, stopsAt }: Found): LastRecords {
   const startAt = offsets[0] ?? stopsAt ?? 'latest'
   return { count: offsets.length, start: { startAt, last: undefined } }
 }
 
-/** Joins what was found in two ranges. A read does not reach the later one if it stops in the earlier one. */
+/**
+ * Joins the results of two adjacent ranges. If the earlier one stops at an open transaction, a read
+ * never reaches the later one.
+ */
 function joined(earlier: Found, later: Found, last: number): Found {
   if (earlier.stopsAt !== undefined) return earlier
   return { ...later, offsets: earlier.offsets.concat(later.offsets).slice(-last) }
 }
 
-/** Searches ever earlier ranges. Undefined if damage or a change of the log leaves it in doubt that they fit together. */
+/**
+ * Searches ever earlier ranges until it has enough records. Returns undefined if the log has to be
+ * searched forward instead, such as when damage or a change of the log makes it uncertain that the
+ * ranges fit together.
+ */
 async function searchBackward(
   source: RecordSource,
   selection: SourceSelection,
@@ -97,7 +122,10 @@ async function searchBackward(
   return rest.hasDamage ? undefined : joined(rest, found, last)
 }
 
-/** Finds the last selected offsets in one pass. A record whose offset may be false gets the lowest that it can have. */
+/**
+ * Finds the last selected offsets in one forward pass. A record whose offset may be false gets the
+ * lowest offset that it can have.
+ */
 async function search(
   source: RecordSource,
   selection: SourceSelection,
@@ -120,7 +148,7 @@ async function search(
       try {
         for (const { offset } of event.records()) offsets.push(lowest ?? offset)
       } catch (error) {
-        // The second pass comes upon it too, if it is in its range.
+        // The real read finds this damage too, and reports it, if it is in its range.
         if (!isDamage(error)) throw error
       }
       if (offsets.length > 2 * last) offsets.splice(0, offsets.length - last)

@@ -1,3 +1,8 @@
+/**
+ * Finds the offset at which the last N records of a log begin, for `--last N` without a filter. It
+ * adds up the record counts in batch headers, because compaction and transaction markers leave gaps
+ * in the offsets.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -7,27 +12,28 @@ import { backwardStarts, type ListedLog } from './backward-starts.ts'
 import { isDamage } from './damage.ts'
 import type { Selection } from './record-pass.ts'
 
-/** Which records count. */
+/** The rules for which records are counted. */
 export interface CountedRecords {
   readonly selection: Selection
-  /** Records at or above it do not count. */
+  /** The offset from which records are not counted. */
   readonly endOffset: bigint
-  /** Whether the transaction of a batch keeps its records from counting. */
+  /** Returns whether the records of a batch are not counted because of their transaction. */
   readonly isLeftOut: (batch: Batch) => boolean
 }
 
 /** A record that was found by the headers alone. */
 interface FoundRecord {
   readonly offset: bigint
-  /** Byte position of its batch. */
+  /** The byte position of the record's batch. */
   readonly position: number
-  /** Where a gap in the offsets begins that ends at its batch. */
+  /** The first offset of the gap right before the record's batch; undefined if there is no gap. */
   readonly gapStart: bigint | undefined
 }
 
 /**
- * The offset of the first of the last `selection.last` records, the log start if there are fewer. Counts from the last segment
- * backwards, and in each an ever larger part of its end; headers are enough for most batches.
+ * Returns the offset of the first of the last `selection.last` records, or the log start if there
+ * are fewer. It counts from the last segment backwards, and in each segment an ever larger part of
+ * its end. Most batches are counted by their headers alone.
  */
 export function startOfLastRecords(log: ListedLog, counted: CountedRecords): bigint {
   const { context, logStartOffset, bases } = log
@@ -52,7 +58,8 @@ export function startOfLastRecords(log: ListedLog, counted: CountedRecords): big
       if (count < wanted) continue
       const found = recordAt(walk('headers', startOffset), startOffset, counted, count - wanted)
       if (found === undefined) return logStartOffset
-      // A base offset that has grown looks like a gap, and a read from there would miss the damaged batch.
+      // A base offset that damage has raised looks like a gap, and a read from that offset would
+      // miss the damaged batch. The read then begins at the gap.
       const { offset, position, gapStart } = found
       return gapStart !== undefined && isDamagedAt(walk('whole', gapStart), position)
         ? gapStart
@@ -63,7 +70,7 @@ export function startOfLastRecords(log: ListedLog, counted: CountedRecords): big
   return logStartOffset
 }
 
-/** Closes the walk. */
+/** Whether a walk reports damage at a byte position. It closes the walk. */
 function isDamagedAt(walk: PartitionWalk, position: number): boolean {
   for (const event of walk) {
     if (event.kind === 'damage' && event.error.position === position) return true
@@ -72,7 +79,7 @@ function isDamagedAt(walk: PartitionWalk, position: number): boolean {
   return false
 }
 
-/** The record that has `index` counted records before it. */
+/** Finds the record that has `index` counted records before it. */
 function recordAt(
   walk: PartitionWalk,
   startOffset: bigint,
@@ -89,7 +96,10 @@ function recordAt(
   return found
 }
 
-/** Calls `visit` with the number of records of each batch that count, until it returns true. Closes the walk. */
+/**
+ * Calls `visit` for each batch with the number of its counted records, until `visit` returns true.
+ * It closes the walk.
+ */
 function visitCounts(
   walk: PartitionWalk,
   startOffset: bigint,
@@ -124,7 +134,10 @@ function visitCounts(
   }
 }
 
-/** Offsets of a batch's records; none if it is damaged, which reading reports. */
+/**
+ * Returns the offsets of a batch's records. A damaged batch has none here, and the read itself
+ * reports it.
+ */
 function offsetsOf(batch: Batch): bigint[] {
   try {
     return batch.isValid() ? Array.from(batch.records(), ({ offset }) => offset) : []

@@ -1,3 +1,8 @@
+/**
+ * The first pass of `--latest-per-key`: it reads all records of a partition, and finds the offset
+ * of the latest record of each key. It runs in the command's thread, or in a worker thread as a job
+ * of sources/read/pieces/pieces.ts.
+ */
 import { consume, type ConsumeOptions } from './consume.ts'
 import { KeySchemas } from './key-schemas.ts'
 import { type KeyHashes, LatestOffsets } from '../../base/collections/latest-offsets.ts'
@@ -8,40 +13,51 @@ import type { RecordSource } from './record-source.ts'
 import type { NextView, RecordView } from './record-view.ts'
 import { viewsOf } from './selected-records.ts'
 
+/** The settings of the first passes of one command. */
 export interface LatestJob extends OutputJob {
   readonly kind: 'latest'
+  /** Whether a key whose latest record is a tombstone stays in the result. */
   readonly keepsTombstones: boolean
   readonly listsKeyless: boolean
   readonly keyDecoder: string | undefined
-  /** See {@link LatestOffsets}. */
+  /** The seed of the keys' hashes, which all partitions share. See {@link LatestOffsets}. */
   readonly seed: string
   /** The topics of which several partitions are read, so that their keys have to be compared. */
   readonly comparedTopics: ReadonlySet<string>
 }
 
-/** What the first pass of `--latest-per-key` finds in a partition, as plain data. */
+/** The result of the first pass over a partition, as plain data that a worker can send. */
 export interface LatestKeys {
+  /** The offsets of the latest records, in rising order. */
   readonly offsets: OffsetList
   readonly keylessCount: number
-  /** Their offsets, if the job asks for them. */
+  /**
+   * The offsets of the records without a key. The list is empty unless the job has `listsKeyless`.
+   */
   readonly keyless: OffsetList
-  /** See {@link KeySchemas.telling}. */
+  /** See {@link KeySchemas.significantKeys}. */
   readonly tellingKeys: readonly Uint8Array[]
-  /** Only for one of the job's `comparedTopics`. */
+  /** The hashes of the keys; undefined unless the topic is one of the job's `comparedTopics`. */
   readonly hashes: KeyHashes | undefined
-  /** The same keys without their schemas, if that was asked for. */
+  /** The result for the same keys without their schema prefixes, if `schemaBytesOf` was given. */
   readonly bare?: Pick<LatestKeys, 'offsets' | 'hashes'> | undefined
 }
 
-/** By default only the stored keys are compared. */
+/** How keys are compared. By default their stored bytes are. */
 export interface KeyComparison {
-  /** Gives what is compared in place of a record's key. */
+  /** Returns the bytes that are compared in place of a record's stored key. */
   readonly identityOf?: ((view: RecordView) => Buffer) | undefined
-  /** With it the keys are also compared without their schemas. */
+  /**
+   * Returns the length of a key's schema prefix. If it is given, the keys are also compared without
+   * their prefixes.
+   */
   readonly schemaBytesOf?: KeySchemas['schemaBytesOf'] | undefined
 }
 
-/** Reads a first pass, and closes it. Returns undefined if the signal or `isWanted` has ended it. */
+/**
+ * Reads a first pass to its end, and closes it. Returns undefined if the signal or `isWanted` has
+ * stopped it.
+ */
 export async function readLatestKeys(
   pass: SourcePass,
   source: RecordSource,

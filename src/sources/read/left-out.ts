@@ -1,24 +1,41 @@
-/** Counts the selected records that the default isolation leaves out, so that a search does not mislead. */
+/**
+ * Counts the selected records that a read without `--isolation` leaves out because their
+ * transactions are aborted or open. The user is told their number, so that a search without results
+ * does not mislead.
+ */
 import { highest } from '../../base/collections/highest.ts'
 import type { OffsetSpan } from '../losses/missing-offsets.ts'
 
-/** Each span takes a pass of its own if its records are counted, and a longer one reads more in vain. */
+/**
+ * The number of offset ranges to which the left-out batches are merged. Counting their records
+ * later takes one read for each range, and a merged range also covers batches that need not be
+ * read.
+ */
 const MAX_SPANS = 128
 
-/** The selected offsets of a batch that was left out. */
+/** The selected offsets of a batch that was left out. `to` is exclusive. */
 export interface LeftOutBatch extends OffsetSpan {
-  /** Of its selected records; undefined if they have to be counted later. */
+  /** The number of the batch's selected records; undefined if they have to be counted later. */
   readonly count: number | undefined
 }
 
-/** The batches that the passes over one partition have left out. A later pass may meet them again. */
+/**
+ * The batches of one partition that were left out. The partition may be read several times, so a
+ * batch may be added again, and then is not counted twice.
+ */
 export class LeftOutBatches {
-  /** Undefined if the records in {@link spans} have to be counted. */
+  /**
+   * The number of selected records that were left out; undefined if the records in {@link spans}
+   * have to be read to count them.
+   */
   count: number | undefined = 0
   #spans: { from: bigint; to: bigint }[] = []
   #first: bigint | undefined
   #end = 0n
-  /** Spans with at most so many offsets between them are joined. */
+  /**
+   * The largest distance in offsets at which two spans are merged. It doubles whenever there are
+   * too many spans.
+   */
   #gap = 1n
 
   readonly add = ({ from, to, count }: LeftOutBatch): void => {
@@ -35,7 +52,7 @@ export class LeftOutBatches {
     while ((this.#spans = this.spans).length > MAX_SPANS) this.#gap *= 2n
   }
 
-  /** Rising ranges that hold all of the batches. */
+  /** The rising offset ranges that cover all of the batches. */
   get spans(): { from: bigint; to: bigint }[] {
     const joined: { from: bigint; to: bigint }[] = []
     for (const { from, to } of this.#spans.toSorted((a, b) => Number(a.from - b.from))) {
@@ -47,7 +64,10 @@ export class LeftOutBatches {
   }
 }
 
-/** @param count undefined if it is unknown */
+/**
+ * Returns the note for the user.
+ * @param count the number of records, or undefined if it is unknown
+ */
 export function leftOutText(count: number | undefined): string {
   if (count === 1)
     return 'left out 1 record of an aborted or open transaction; --isolation read_uncommitted includes it'

@@ -1,3 +1,9 @@
+/**
+ * Merges the records of several partitions by time or by offset, for commands that read a topic as
+ * one sequence. Each partition has its own pass, which is one ordered walk that delivers batches
+ * and other events (sources/read/record-pass.ts). The merged pass delivers the runs of records that
+ * come next in the order, as parts of batches.
+ */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { isDamage } from './damage.ts'
 import { findLast } from './last-matches.ts'
@@ -6,19 +12,27 @@ import type { RecordSource, SourceSelection } from './record-source.ts'
 import { type NextView, type RecordView, RecordViews, viewsOfRecords } from './record-view.ts'
 import { viewsOf } from './selected-records.ts'
 
-/** Each partition keeps its table, so larger batches are decoded record by record. */
+/**
+ * The largest batch, in records, that is read through a `RecordTable`. Every partition of a merge
+ * keeps its table in memory, so larger batches are decoded record by record.
+ */
 const MAX_TABLE_ROWS = 1024
-/** The partitions share so many bytes for reading ahead. */
+/** The total size of the read-ahead buffers, which the partitions share equally. */
 const READ_AHEAD_BYTES = 16 * 1024 * 1024
 
-/** What the records of several partitions are ordered by; equal ones by partition. */
+/**
+ * The key by which the records of several partitions are ordered. Records with equal keys come in
+ * the order of their partitions.
+ */
 export type MergeOrder = 'time' | 'offset'
 
 /**
- * Several partitions as one source. Records of one partition stay in their order, so that a merge by time is only as ordered as
- * the times of each partition are. Memory: a batch for each partition.
+ * Combines several partitions into one source. The records of one partition stay in their order, so
+ * a merge by time is only as ordered as the timestamps of each partition are. It keeps one batch of
+ * each partition in memory.
  *
- * @param added returns the partitions that have appeared since it was last called; a pass that follows reads them from their start
+ * @param added returns the partitions that have appeared since it was last called. A pass that
+ * follows reads them from their start.
  */
 export function mergedSource(
   sources: readonly RecordSource[],
@@ -41,16 +55,20 @@ export function mergedSource(
   }
 }
 
-/** One partition of a merge, with the next of its records. */
+/** One partition of a merge, with its next record. */
 class Stream {
   readonly source: RecordSource
   readonly pass: SourcePass
-  /** Its place among the partitions. */
+  /** The partition's position among the sources, which breaks ties. */
   readonly index: number
   #batch: SelectedBatch | undefined
   #next: NextView | undefined
+  /** The partition's next record; undefined if the stream has to be filled. */
   head: RecordView | undefined
-  /** The log ends inside a batch: reported when all partitions have ended. */
+  /**
+   * The `tail` event, if the log ends inside a batch. It is reported when all partitions have
+   * ended.
+   */
   tail: ReadEvent | undefined
 
   constructor(source: RecordSource, pass: SourcePass, index: number) {
@@ -59,7 +77,10 @@ class Stream {
     this.pass = pass
   }
 
-  /** Has the next record in {@link head}, if there is one. Returns what must be reported before. */
+  /**
+   * Reads on until {@link head} is the next record, or the partition has ended. Returns early with
+   * any event that has to be reported first.
+   */
   fill(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
     while (this.head === undefined && this.tail === undefined) {
       const found = this.pass.next()
@@ -72,7 +93,7 @@ class Stream {
     return undefined
   }
 
-  /** Returns the event if it has to be reported now. */
+  /** Takes in an event of the partition's pass, and returns it if it has to be reported now. */
   #begin(event: ReadEvent): ReadEvent | undefined {
     if (event.kind === 'tail') this.tail = event
     else if (event.kind !== 'batch') return event
@@ -85,7 +106,8 @@ class Stream {
         this.advance()
       } catch (error) {
         if (!isDamage(error)) throw error
-        // Reported where the records are asked for.
+        // The damaged batch is passed on as it is, and throws when the consumer asks for its
+        // records.
         return event
       }
     }
@@ -97,16 +119,18 @@ class Stream {
   }
 
   /**
-   * The records from the head on, as long as they come before another partition's.
+   * Returns the records of the current batch from the head on, for as long as `isBefore` says that
+   * they come before the other partitions' records.
    *
-   * @param isWanted asked once for each of them
+   * @param isWanted called once for each of them; a record for which it returns false is skipped
    */
   take(
     isBefore: (record: RecordView) => boolean,
     isWanted: () => boolean,
   ): SelectedBatch | undefined {
     if (this.#batch === undefined) return undefined
-    // The head is the one view of its partition, so it moves on only when the caller has finished with it.
+    // The head is a view that is reused for each record of its partition, so it advances only when
+    // the caller asks for the next record.
     let isTaken = false
     const next: NextView = () => {
       do {
@@ -126,15 +150,22 @@ class MergedPass implements SourcePass {
   readonly #keyOf: (record: RecordView) => number | bigint
   readonly #added: () => readonly RecordSource[]
   readonly #streams: Stream[] = []
-  /** Each stream is in one of three lists. These have a head, and the last one comes first. */
+  /**
+   * The streams that have a head, sorted so that the last one is next in the merge. Each stream is
+   * in exactly one of `#ordered`, `#unfilled` and `#idle`.
+   */
   readonly #ordered: Stream[] = []
-  /** These have to be asked for their next record. */
+  /** The streams that have to be asked for their next record. */
   #unfilled: Stream[] = []
-  /** These had none. */
+  /** The streams that had no further record when they were last asked. */
   readonly #idle: Stream[] = []
+  /** The partitions that have appeared during a followed read, and are not open yet. */
   #unopened: readonly RecordSource[] = []
   readonly #events: ReadEvent[] = []
-  /** Records at the beginning that are not among the last ones of all partitions together. */
+  /**
+   * With `last`, the number of records to skip at the beginning. Each partition delivers its own
+   * last records, which together are more than were asked for.
+   */
   #surplus: number
 
   constructor(selection: SourceSelection, order: MergeOrder, added: () => readonly RecordSource[]) {
@@ -175,7 +206,8 @@ class MergedPass implements SourcePass {
     if (this.#selection.follow === true && this.#unfilled[0]?.head === undefined) {
       this.#unfilled.push(...this.#idle.splice(0))
     }
-    // Files are read one after the other, so that the order of their notes does not depend on threads.
+    // Partitions in files are filled one after the other, so that the order of their notes does not
+    // depend on threads. Those of a cluster are filled concurrently.
     const isAtOnce =
       this.#selection.follow === true || this.#unfilled[0]?.source.folder === undefined
     if (this.#unfilled.length > 1 && isAtOnce) {
@@ -194,7 +226,10 @@ class MergedPass implements SourcePass {
     return this.next()
   }
 
-  /** @param events what the first unfilled streams have to report */
+  /**
+   * Sorts the streams that were just filled, and returns the next event.
+   * @param events the results of `fill` for the first streams of `#unfilled`
+   */
   #afterFill(events: readonly (ReadEvent | undefined)[]): ReadEvent | undefined {
     this.#unfilled = this.#unfilled.filter((stream, index) => {
       if (index >= events.length) return true
@@ -233,7 +268,10 @@ class MergedPass implements SourcePass {
     return own.index < other.index ? key <= limit : key < limit
   }
 
-  /** The records of a window would not be in the merged order. */
+  /**
+   * A merge has no windows (many batches at once), because their records would not be in the merged
+   * order.
+   */
   nextWindow(): undefined {
     return undefined
   }

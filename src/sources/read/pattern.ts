@@ -1,11 +1,18 @@
+/**
+ * Compiles the regular expressions of `--key-regex`, `--value-regex` and the `~` of `--where`. It
+ * refuses the habits of other dialects that JavaScript would silently misread, and finds the
+ * literal texts that let a search skip whole batches.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 
-/** How the text of a pattern or a condition is taken. */
+/** The options for matching a pattern or a condition. */
 export interface MatchOptions {
   readonly ignoreCase?: boolean | undefined
 }
 
-/** The classes of POSIX as they are in the C locale, and the two that RE2 and Perl add. */
+/**
+ * The character classes of POSIX as they are in the C locale, and the two that RE2 and Perl add.
+ */
 const POSIX_CLASSES = new Map([
   ['alnum', '0-9A-Za-z'],
   ['alpha', 'A-Za-z'],
@@ -26,19 +33,24 @@ const POSIX_CLASSES = new Map([
 const IN_SLASHES = /^\/(.+)\/([gimsu]{0,5})$/s
 const ESCAPE_OR_BRACKETS = /\\.|\[(?:\[:\^?\w+:\]|\\.|[^\]])*\]?/gs
 const ESCAPE_OR_CLASS = /\\.|\[:(\^?\w+):\]/gs
-/** Other dialects give these a meaning. Without the flag `u`, JavaScript only drops the backslash. */
+/**
+ * Matches the escapes that have a meaning in other dialects. Without the flag `u`, JavaScript just
+ * drops their backslash.
+ */
 const FOREIGN_ESCAPE = /^\\[AEGHKNPQRXZaehpz<]$/
 
 /** Compiles a regular expression in JavaScript's syntax, with the classes of POSIX. Throws InvalidArgumentError. */
 export function parsePattern(text: string, { ignoreCase }: MatchOptions = {}): RegExp {
-  // `/api/` may be part of a URL, but nothing precedes the `^` of `/^pa/`.
+  // Enclosing slashes are refused only around an anchor. `/api/` may be part of a URL, but `/^pa/`
+  // could never match.
   if (/^\^|(?<!\\)\$$/.test(IN_SLASHES.exec(text)?.[1] ?? ''))
     throw new InvalidArgumentError(slashesText(text))
   const source = text.replace(ESCAPE_OR_BRACKETS, (part) => withRanges(part, text))
   const flags = ignoreCase === true ? 'i' : ''
   const strict = compiled(source, `${flags}u`)
   if (strict instanceof RegExp) return strict
-  // Many patterns escape characters that need no escape.
+  // The flag `u` refuses needless escapes, which many patterns have, so the pattern is tried
+  // without it.
   const lenient = compiled(source, flags)
   if (!(lenient instanceof RegExp)) {
     const hint = text.includes('(?i') ? '--ignore-case takes the place of (?i)' : undefined
@@ -52,7 +64,10 @@ export function parsePattern(text: string, { ignoreCase }: MatchOptions = {}): R
   return lenient
 }
 
-/** The pattern that `/paid/i` stands for in a program; undefined if the text is not written so. */
+/**
+ * Returns the pattern that a text such as `/paid/i` would stand for in a program; undefined if the
+ * text is not written like that.
+ */
 export function patternInSlashes(text: string): string | undefined {
   const [, inner, flags = ''] = IN_SLASHES.exec(text) ?? []
   if (inner === undefined || !(compiled(inner, '') instanceof RegExp)) return undefined
@@ -76,6 +91,10 @@ function compiled(source: string, flags: string): RegExp | SyntaxError {
   }
 }
 
+/**
+ * Replaces the POSIX classes in a bracket expression by their ranges. Throws for a class that is
+ * unknown or stands outside brackets.
+ */
 function withRanges(brackets: string, text: string): string {
   const [, alone] = /^\[:(\w+):\]$/.exec(brackets) ?? []
   if (alone !== undefined) {
@@ -97,13 +116,19 @@ function invalid(text: string, cause: string, hint: string | undefined): Invalid
 }
 
 const TOKEN = /\\.|\[(?:\\.|[^\]])*\]|\{\d+,?\d*\}|./gsu
-/** A token that stands for its last character. Bytes that are not UTF-8 are read as U+FFFD, which is thus not in the bytes. */
+/**
+ * Matches a token that stands for its own last character. U+FFFD is excluded: invalid UTF-8 is read
+ * as that character, so a match need not have it in its bytes.
+ */
 const PLAIN = /^(?:[^$()*+.?^|\ufffd\p{Cs}]|\\[ -/:-@[-`{-~])$/u
 const QUANTIFIER = /^(?:[*+?]|\{\d)/
-/** Such an escape goes on after its letter, as `\x41` does. */
+/** Matches the start of an escape that continues after its letter, such as `\x41`. */
 const LONG_ESCAPE = /^\\[\dPckpux]/
 
-/** Texts of which each match contains at least one; undefined if none are known. */
+/**
+ * Returns texts of which every match of the pattern contains at least one; undefined if none are
+ * known.
+ */
 export function literalsOf({ source, ignoreCase }: RegExp): readonly string[] | undefined {
   if (ignoreCase) return undefined
   const tokens: readonly string[] = source.match(TOKEN) ?? []

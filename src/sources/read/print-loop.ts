@@ -1,3 +1,9 @@
+/**
+ * Prints records as text or JSON with a loop in WebAssembly (`packages/loops/print.c`), which is
+ * faster than the TypeScript that writes the same bytes. The input is a window: the records of
+ * consecutive batches, as rows of a table (sources/read/record-window.ts). The loop handles only
+ * ordinary records, and the caller prints the rest in TypeScript.
+ */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
@@ -7,6 +13,7 @@ import { CONTEXT_FIELDS, type RecordTable, ROW_FIELDS } from '../../records/reco
 import type { Encodings } from './record-json.ts'
 import type { RecordWindow } from './record-window.ts'
 
+/** The functions that the WebAssembly module exports. */
 interface Calls {
   readonly printMemory: () => number
   readonly printCharacters: () => number
@@ -19,7 +26,7 @@ interface Calls {
   ) => number
 }
 
-/** These sizes and codes are those of `packages/loops/print.c`. */
+/** These sizes and codes must match those of `packages/loops/print.c`. */
 const INPUT_BYTES = 320 * 1024
 const MAX_ROWS = 4096
 const MAX_PARTS = 1024
@@ -32,23 +39,42 @@ const KNOWN = 2
 const ENCODINGS = ['utf8', 'base64', 'hex'] as const
 const RECORD_TOKENS = { text: 'X', json: 'J' } as const
 
-/** Fewer records do not repay the copies into the module's memory and out of it, nor do larger ones that need no escapes. */
+/**
+ * The minimum number of records for the loop. Fewer do not repay the copies into the module's
+ * memory and out of it.
+ */
 const MIN_ROWS = 16
+/**
+ * The largest average record size for the loop if the output needs no escapes. Larger records do
+ * not repay the copies.
+ */
 const MAX_UNESCAPED_BYTES = 1024
 
-/** What the loop prints for each record. */
+/** The output format of a record, compiled for the loop. */
 export interface LoopFormat {
+  /**
+   * The parts of the format. Each has `TEXT_BYTES` bytes for a literal text, the text's length, a
+   * token or 0, and the encodings of key and value.
+   */
   readonly parts: Uint8Array
-  /** Records that are larger on average are left to TypeScript. */
+  /** The largest average record size for the loop. Larger records are left to TypeScript. */
   readonly maxRecordBytes: number
 }
 
-/** @param items bytes of text, and the letters of tokens */
+/**
+ * Compiles a user's output template for the loop.
+ * @param items the template: a number is a byte of literal text, and a string is the letter of a
+ * token
+ */
 export function templateInLoop(items: readonly (number | string)[]): LoopFormat {
   return { parts: partsOf(items, [0, 0]), maxRecordBytes: MAX_UNESCAPED_BYTES }
 }
 
-/** What `writeRecordText` or `writeRecordJson` writes, between two texts. Undefined for the decoded records of internal topics. */
+/**
+ * Returns the format that prints the same as `writeRecordText` or `writeRecordJson`, between the
+ * texts `before` and `after`. Returns undefined for the decoded records of internal topics, which
+ * the loop cannot print.
+ */
 export function recordsInLoop(
   notation: keyof typeof RECORD_TOKENS,
   { key, value, decoder }: Encodings,
@@ -82,8 +108,9 @@ function partsOf(items: readonly (number | string)[], encodings: readonly number
 let loop: PrintLoop | undefined
 
 /**
- * Writes up to `most` of a window's next rows in WebAssembly, and returns how many. That may be none, and TypeScript continues then.
- * The caller moves the window past them.
+ * Writes up to `most` of a window's next rows in WebAssembly, and returns how many it wrote. If
+ * that is none, the caller continues in TypeScript. The caller moves the window past the written
+ * rows.
  */
 export function printRows(
   out: TextBuffer,
@@ -100,7 +127,8 @@ export function printRows(
     wanted,
     (index) =>
       sizeOf(index + 1) <= INPUT_BYTES &&
-      // An empty batch has a context too.
+      // The table has a context (the header fields) for each batch, even for an empty one, so their
+      // number is bounded separately.
       table.contextIndex(from + index) - table.contextIndex(from) < MAX_ROWS,
   )
   if (count < MIN_ROWS || sizeOf(count) > count * format.maxRecordBytes) return 0
@@ -111,6 +139,7 @@ export function printRows(
   return loop.print(out, format, count, table.keyStart(from), window.hasMarks)
 }
 
+/** The views of the module's memory, which lie one after the other as in `print.c`. */
 class PrintLoop {
   readonly #calls: Calls
   readonly #fields: Int32Array
@@ -158,7 +187,11 @@ class PrintLoop {
     return written
   }
 
-  /** Tells the loop which of the characters that it has asked for are escaped. Returns whether any is. */
+  /**
+   * Fills in which characters must be escaped, for the blocks of 256 code points that the loop has
+   * marked as `ASKED`. Returns whether any of them must be, in which case the rows have to be
+   * printed again.
+   */
   #describeCharacters(): boolean {
     let hasEscapes = false
     for (let block = 0; (block = this.#blocks.indexOf(ASKED, block)) !== -1;) {

@@ -5,10 +5,13 @@ import type { PrintedRecord } from './filter.ts'
 import { internalRecordJson } from './record-json.ts'
 
 /**
- * A record of an internal topic as `read` prints it in text and in JSON; undefined if it cannot be decoded. Conditions get the
- * fields of both, so that `offset` and `data.offset` are the same.
+ * Decodes a record of one of Kafka's internal topics into the forms in which `read` prints it, as
+ * text and as JSON, so that a filter can match what the user sees. Returns undefined if it cannot
+ * be decoded. The JSON for `--where` has the fields of both forms, so that `offset` and
+ * `data.offset` are the same.
  *
- * @param withTexts false leaves keys and patterns to the stored bytes
+ * @param withTexts false leaves out the printed keys and values, so that keys and patterns match
+ * only the stored bytes
  */
 export function printedRecord(
   record: LogRecord,

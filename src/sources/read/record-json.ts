@@ -13,16 +13,19 @@ import { parsePartitionFolder, partitionFolderName } from '../../storage/index.t
 import type { ByteRange, RecordView } from './record-view.ts'
 
 /**
- * Records as lines of JSON. `input/json` reads them back without loss.
+ * Writes records as lines of JSON, for `read --json` and `export`. formats/input/json reads them
+ * back without loss.
  *
- *   {"offset":42,"timestamp":1767225600000,"timestampType":"CreateTime","key":"k","value":null,
- *    "headers":[["trace-id","0ff"],["nil",null]],"partitionLeaderEpoch":0,
- *    "producerId":9,"producerEpoch":0,"sequence":3,"isTransactional":true,   if the batch has a producer id
- *    "isControl":true,"controlType":"COMMIT"}                               for control records
+ *    {"offset":42,"timestamp":1767225600000,"timestampType":"CreateTime","key":"k","value":null,
+ *     "headers":[["trace-id","0ff"],["nil",null]],"partitionLeaderEpoch":0,
+ *     "producerId":9,"producerEpoch":0,"sequence":3,"isTransactional":true,   with a producer id
+ *     "isControl":true,"controlType":"COMMIT"}                               for control records
  *
- * If an encoding is not `utf8`, `keyEncoding`, `valueEncoding` and `headerEncoding` follow, which say how the row is written.
- * Lines from several partitions begin with `"topic":"orders","partition":0`. Bytes are text by their encoding; those that are not UTF-8 are `{"base64":"…"}` under `utf8`. Records of internal topics
- * can be decoded, see {@link decodedJson}.
+ * If an encoding is not `utf8`, the fields `keyEncoding`, `valueEncoding` and `headerEncoding`
+ * follow, which say how the line is written. Lines from several partitions begin with
+ * `"topic":"orders","partition":0`. Bytes are written as text in their encoding. Under `utf8`,
+ * bytes that are not UTF-8 become `{"base64":"…"}`. Records of internal topics can be decoded; see
+ * {@link decodedJson}.
  */
 
 /** How bytes are written as text. */
@@ -32,19 +35,31 @@ export type Encoding = 'utf8' | 'base64' | 'hex'
 export interface Encodings {
   readonly key: Encoding
   readonly value: Encoding
-  /** For the records of an internal topic; what it cannot read is written as bytes. */
+  /**
+   * The decoder for the records of an internal topic. A record that it cannot read is written as
+   * bytes.
+   */
   readonly decoder?: InternalDecoder | undefined
 }
 
-/** Tells the records of several partitions apart. */
+/** The fields that name a record's partition, when several partitions are read. */
 export interface PartitionColumns {
-  /** Absent only where an export of the first release is continued: `partition` is the name of the directory then. */
+  /**
+   * The topic. It is absent only where an export in the format of kafkats's first release is
+   * continued, and `partition` is then the name of the directory.
+   */
   readonly topic?: string
-  /** Null for a directory that is not named like a partition; its name is the topic then. */
+  /**
+   * The partition's number, or null for a directory that is not named like a partition, whose name
+   * is then the topic.
+   */
   readonly partition: number | string | null
 }
 
-/** The columns from the name of a source. `export/partition-name.ts` has the reverse. */
+/**
+ * Returns the topic and the partition for the name of a source, such as `orders-0`.
+ * formats/export/partition-name.ts has the reverse.
+ */
 export function partitionColumnsOf(name: string): PartitionColumns {
   const { topic, partition } = parsePartitionFolder(name) ?? {}
   const isExact =
@@ -52,12 +67,15 @@ export function partitionColumnsOf(name: string): PartitionColumns {
   return isExact ? { topic, partition } : { topic: name, partition: null }
 }
 
-/** The beginning of a JSON object that names a partition before its other fields. */
+/**
+ * Returns the beginning of a record's JSON object: the opening brace, and the fields that name its
+ * partition, if any.
+ */
 export function headOf(from: PartitionColumns | undefined): string {
   return from === undefined ? '{' : `${JSON.stringify(from).slice(0, -1)},`
 }
 
-/** Bytes as a JSON value. */
+/** Returns bytes as a JSON value in an encoding. */
 export function encodeBytes(
   bytes: Buffer | null,
   encoding: Encoding,
@@ -67,10 +85,7 @@ export function encodeBytes(
   return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') }
 }
 
-/**
- * Writes one record as a line of JSON, without its opening brace and the newline, after what `out`
- * holds.
- */
+/** Appends one record to `out` as a line of JSON, without the opening brace and the newline. */
 export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context, record } = view
   out.ascii('"offset":')
@@ -119,7 +134,10 @@ export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: En
   out.ascii('}')
 }
 
-/** Headers as a list of pairs. @param encoding of their values */
+/**
+ * Writes a record's headers as a list of pairs.
+ * @param encoding the encoding of the headers' values
+ */
 export function writeHeadersJson(out: TextBuffer, view: RecordView, encoding: Encoding): void {
   out.ascii('[')
   view.visitHeaders((key, value, index, isDecoded) => {
@@ -133,10 +151,11 @@ export function writeHeadersJson(out: TextBuffer, view: RecordView, encoding: En
 }
 
 /**
- * Key and value of a record of an internal topic, as JSON text; undefined if it cannot be decoded.
+ * Returns the key and the value of a record of an internal topic as JSON texts; undefined if it
+ * cannot be decoded. Here are the key and the value of two records:
  *
- *   {"type":"OffsetCommit","data":{"group":"billing",…}}     {"version":4,"data":{"offset":882,…}}
- *   null                                                     {"type":"TopicRecord","version":0,"data":{…}}
+ *    {"type":"OffsetCommit","data":{"group":"billing",…}}   {"version":4,"data":{"offset":882,…}}
+ *    null                                        {"type":"TopicRecord","version":0,"data":{…}}
  */
 function decodedJson(
   record: LogRecord,
@@ -146,7 +165,7 @@ function decodedJson(
   return found.kind === 'record' ? internalRecordJson(found) : undefined
 }
 
-/** The same for a record that is decoded already. */
+/** Returns the JSON texts of {@link decodedJson} for a record that is already decoded. */
 export function internalRecordJson({ key, value }: Extract<DecodedRecord, { kind: 'record' }>): {
   readonly key: string
   readonly value: string
@@ -199,7 +218,7 @@ function writeLargeJsonBytes(out: TextBuffer, bytes: Buffer, encoding: Encoding)
 }
 
 const QUOTE = 0x22
-/** What `JSON.stringify` escapes, by byte; undefined for those that need no escape. */
+/** The escapes that `JSON.stringify` writes, by byte. A byte that needs no escape has undefined. */
 export const JSON_ESCAPES = new ByteEscapes((byte) => {
   const isEscaped = byte < 0x20 || byte === QUOTE || byte === 0x5c
   return isEscaped ? JSON.stringify(String.fromCharCode(byte)).slice(1, -1) : undefined

@@ -1,3 +1,10 @@
+/**
+ * Reads one listing of a partition directory, which is its files as they were at one moment
+ * (sources/scan/partition-listing.ts). `ListingReader` finds the log's start and end, resolves a
+ * time or a count of last records to an offset, sets up the scan for transactions, and opens a
+ * `ListingPass`, which delivers the batches. It does not handle a broker's changes:
+ * `LivePartitionReader` creates a new one for each listing.
+ */
 import assert from 'node:assert/strict'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { highest, lowest } from '../../base/collections/highest.ts'
@@ -31,32 +38,44 @@ import type { LogPlace } from '../locate/log-place.ts'
 
 const NO_NAMES: FalseNames = new Map()
 
-/** Where the last intact batch ends. */
+/** The end of the last intact batch: the offset after it, and the byte position after it. */
 export interface LogEnd {
   readonly offset: bigint
-  /** In the last segment that is read. */
+  /** The byte position, in the last segment that is read. */
   readonly position: number
 }
 
 export interface RecordReaderOptions {
-  /** Those of the log that the one segment belongs to, if several readers share them. */
+  /**
+   * Returns the transactions of the whole log, if the readers of several of its files share them.
+   * `lookahead` does that for the default isolation.
+   */
   readonly transactions?: (() => TransactionView) | undefined
   readonly lookahead?: (() => TransactionLookahead) | undefined
-  /** From `log-start-offset-checkpoint`; the first segment's base by default. */
+  /**
+   * The log start from `log-start-offset-checkpoint`; the first segment's base offset by default.
+   */
   readonly logStartOffset?: bigint | undefined
-  /** From `replication-offset-checkpoint`; the log end by default. */
+  /** The high watermark from `replication-offset-checkpoint`; the log end by default. */
   readonly highWatermark?: bigint | undefined
-  /** That of an earlier reader of the same files, so that both end there although the log has grown. */
+  /**
+   * The log end of an earlier reader of the same files, so that both end there even if the log has
+   * grown.
+   */
   readonly end?: LogEnd | undefined
-  /** Base offset of the one segment to read. */
+  /** The base offset of the one segment to read; undefined to read all segments. */
   readonly segment?: bigint | undefined
-  /** Segments that were renamed count by their batches; for those who skip damage. */
+  /**
+   * Whether a misnamed segment is placed by the offsets of its batches
+   * (sources/scan/false-names.ts). It is set by the readers that skip damage.
+   */
   readonly corrects?: boolean | undefined
 }
 
 /**
- * Reads the records of a partition directory without opening it as a log: nothing is repaired, one segment is open at a
- * time, damage is reported and can be passed, and what a writer adds can be followed.
+ * Reads the records of a partition directory without opening it as a `Log`. Nothing is repaired,
+ * one segment is open at a time, damage is reported and can be skipped, and a writer's appends can
+ * be followed.
  */
 export class RecordReader {
   readonly dir: string
@@ -64,9 +83,9 @@ export class RecordReader {
   readonly #log: LogPlace
   readonly #context: SegmentContext
   readonly #options: RecordReaderOptions
-  /** Of all segments, also if only one is read. */
+  /** The base offsets of all segments, even if only one is read. */
   readonly #allBases: readonly bigint[]
-  /** Base offset of the one segment to read. */
+  /** The base offset of the one segment to read; undefined to read all segments. */
   readonly #segment: bigint | undefined
   #end: LogEnd | undefined
 
@@ -93,12 +112,15 @@ export class RecordReader {
     return this.#segment === undefined ? this.#allBases : [this.#segment]
   }
 
-  /** Base offset of the first segment that is read. */
+  /** The base offset of the first segment that is read. */
   get firstBase(): bigint {
     return this.#bases[0] ?? 0n
   }
 
-  /** Base offset of the first segment that is not to be read. */
+  /**
+   * The base offset of the segment after the one that is read; undefined if all are read, or none
+   * follows.
+   */
   get nextSegment(): bigint | undefined {
     const segment = this.#segment
     if (segment === undefined) return undefined
@@ -125,7 +147,10 @@ export class RecordReader {
     return (this.#end ??= this.#readEnd())
   }
 
-  /** The highest offset counts, because a false one in the last batch would end reading before it. */
+  /**
+   * Finds the log end in the last segment. The highest offset of any batch counts, because a
+   * falsely low one in the last batch would end reading before that batch.
+   */
   #readEnd(): LogEnd {
     const last = this.#bases.at(-1) ?? 0n
     const end = { offset: highest(last, this.logStartOffset), position: 0 }
@@ -139,7 +164,7 @@ export class RecordReader {
     return end
   }
 
-  /** An offset, moved into log start .. log end. */
+  /** Returns an offset clamped to the range from the log start to the log end. */
   nearest(offset: bigint): bigint {
     const { logStartOffset, logEndOffset } = this
     if (offset < logStartOffset) return logStartOffset
@@ -147,8 +172,9 @@ export class RecordReader {
   }
 
   /**
-   * Where a reader begins that wants only what is appended from now on. One that follows committed records begins at
-   * the first open transaction, as Kafka's consumer does, or it would get only the rest of that.
+   * Returns the offset for `--offset latest`, where a read begins that wants only what is appended
+   * from now on. A read that follows committed records begins at the first open transaction, as
+   * Kafka's consumer does, or it would get only the rest of that transaction.
    */
   latestOffset({
     follow,
@@ -156,7 +182,8 @@ export class RecordReader {
     highWatermark,
   }: Omit<Selection, 'startOffset'>): bigint {
     const { logEndOffset } = this
-    // The writer in this process ends no transaction, and neither is one ended in an earlier segment.
+    // Open transactions matter only if they can still end. The writer in this process ends none,
+    // and none ends in a segment that is not the last.
     const mayGoOn = follow === true && highWatermark === undefined && this.nextSegment === undefined
     if (!mayGoOn || isolation === 'read_uncommitted') return logEndOffset
     const start = this.#newestSnapshot(logEndOffset)
@@ -169,19 +196,25 @@ export class RecordReader {
     }
   }
 
-  /** The high watermark, within log start and log end. */
+  /** The high watermark, clamped to the log's range. */
   get highWatermark(): bigint {
     return this.nearest(this.#options.highWatermark ?? this.logEndOffset)
   }
 
-  /** The marker of a transaction may be in a later segment than the one that is read. */
+  /**
+   * The high watermark of the whole partition, even if only one segment is read, because a
+   * transaction's marker may be in a later segment.
+   */
   get #partitionHighWatermark(): bigint {
     if (this.#segment === undefined) return this.highWatermark
     return new RecordReader(this.#log, { ...this.#options, segment: undefined, end: undefined })
       .highWatermark
   }
 
-  /** Damaged batches at the end have offsets that no header tells. A pass from the log end reports them. */
+  /**
+   * Whether an offset beyond the log end may belong to damaged batches there, whose offsets no
+   * header shows. A pass from the log end reports that damage.
+   */
   mayBeInDamagedEnd(offset: bigint | undefined): boolean {
     if (offset === undefined || offset <= this.logEndOffset) return false
     const walk = new PartitionWalk(this.#context, {
@@ -193,9 +226,10 @@ export class RecordReader {
     return first?.kind === 'damage'
   }
 
-  /** All records before this offset are older than a time. */
+  /** Returns an offset before which all records are older than `timestamp`. */
   startOfTime(timestamp: bigint): bigint {
-    // Below it are the names of the engine for the start, the end and others.
+    // Negative timestamps have special meanings in the engine, such as earliest and latest, and
+    // must not reach the search.
     if (timestamp < 0n) return this.logStartOffset
     const { found, gaps, damage } = searchTime(
       this.#context,
@@ -207,10 +241,12 @@ export class RecordReader {
   }
 
   /**
-   * Begins to read. Close what it returns.
+   * Opens a pass over the selected records. Close it.
    *
-   * Throws OffsetOutOfRangeError for a start outside log start .. log end.
-   * @param place the default isolation needs it
+   * Throws OffsetOutOfRangeError for a start offset outside the range from the log start to the log
+   * end.
+   * @param place the facts about the log that the default isolation needs; required with that
+   * isolation
    */
   read(selection: Selection = {}, place?: ReadPlace): RecordPass {
     const { logStartOffset, logEndOffset } = this
@@ -235,7 +271,7 @@ export class RecordReader {
       const lookahead = this.#options.lookahead?.() ?? this.lookAhead(follow)
       committed = new CommittedRecords(lookahead, place, selection)
     }
-    // Without it reading would run after a writer for ever.
+    // A pass normally ends at the present log end, or it would run after a busy writer for ever.
     const isOpen = follow || selection.corrects === true // the log end may be what is damaged
     const endOffset = isOpen ? selection.endOffset : lowest(logEndOffset, selection.endOffset)
     try {
@@ -278,7 +314,8 @@ export class RecordReader {
       startOffset: this.logStartOffset,
       endOffset: this.nearest(endOffset ?? this.logEndOffset),
       count: last,
-      // Each pass follows the transactions from a producer snapshot, and those lie between segments.
+      // With `read_committed`, each pass scans the transactions from a producer snapshot, and
+      // snapshots lie between segments.
       isBySegment: isolation === 'read_committed',
     })
   }
@@ -297,18 +334,22 @@ export class RecordReader {
     for (;;) {
       const endOffset = lowest(end, transactions?.lastStableOffset)
       const start = startOfLastRecords(this.#listed(), { selection, endOffset, isLeftOut })
-      // Counting may have met an open transaction, or batches that contradict the snapshot with which the view began.
+      // The count is repeated if it has lowered the end: it may have found an open transaction, or
+      // batches that contradict the snapshot with which the transaction view began.
       if (endOffset === lowest(end, transactions?.lastStableOffset)) return start
     }
   }
 
-  /** Segments below this offset take requests, so they are not walked twice: their transaction indexes are believed. */
+  /**
+   * The offset below which segments are read over a network. They are not scanned a second time for
+   * markers: their transaction indexes are trusted.
+   */
   get #remoteEnd(): bigint {
     const { remotePart, isOverNetwork } = this.#log.origin
     return remotePart?.localLogStartOffset ?? (isOverNetwork ? this.highWatermark : 0n)
   }
 
-  /** Decides each transaction when it is asked for it. Close it. */
+  /** Returns a lookahead, which decides each transaction only when it is asked for it. Close it. */
   lookAhead(follow = false): TransactionLookahead {
     return this.#lookAhead(follow, (from) => {
       const start = from < this.#remoteEnd ? this.#newestSnapshot(this.#remoteEnd) : undefined
@@ -317,7 +358,9 @@ export class RecordReader {
     })
   }
 
-  /** The transactions that have records up to an offset, and were committed after it. */
+  /**
+   * Returns the transactions that have records at or below `offset`, and were committed after it.
+   */
   committedAcross(offset: bigint): OngoingTransaction[] {
     const start = this.#newestSnapshot(offset)
     const lookahead = this.#lookAhead(false, () => ({ start }))
@@ -335,7 +378,10 @@ export class RecordReader {
     return new TransactionLookahead({ log: this.#log, context: this.#context, follow, startFor })
   }
 
-  /** Decides the transactions from an offset on. Close it. */
+  /**
+   * Scans the log to its end, and returns the outcomes of the transactions from `startOffset` on.
+   * Close the result.
+   */
   viewTransactions(startOffset: bigint, { last, follow = false }: Selection = {}): TransactionView {
     const remoteEnd = this.#remoteEnd
     const isFromEnd = last !== undefined && remoteEnd === 0n
@@ -355,7 +401,10 @@ export class RecordReader {
     })
   }
 
-  /** The state of producers at or below an offset; the log start and no producers if no snapshot can be used. */
+  /**
+   * Returns the producer state of the newest usable snapshot at or below `offset`. Without one, it
+   * returns the log start and no producers.
+   */
   #newestSnapshot(offset: bigint): ProducersAt {
     const { fs, dir } = this.#context
     for (const from of offsetsOfFiles(fs.list(dir), SNAPSHOT_SUFFIX).reverse()) {

@@ -1,3 +1,21 @@
+/**
+ * Defines `PartitionSource`, the interface through which commands read the records of one
+ * partition, and creates the sources for files. Not to be confused with a `Source`, which is all
+ * that a command's paths name.
+ *
+ * A source opens passes. A pass is one ordered walk over the selected records, which delivers
+ * batches and reports as events. For a directory, each layer wraps the next:
+ *
+ * 1. `PartitionSourcePipeline` (sources/read/record-search.ts) yields sources that decode and
+ *    filter.
+ * 2. A `PartitionSource` yields a `PartitionPass` for each selection.
+ * 3. `LivePartitionReader` (sources/read/folder-reader.ts) yields a `LivePartitionPass`, which
+ *    lists the directory again whenever a broker changes it.
+ * 4. `ListingReader` (sources/read/record-reader.ts) yields a `ListingPass`, which selects the
+ *    batches of one such listing.
+ * 5. `PartitionWalk` (sources/scan/partition-walk.ts) yields every batch, and the damage between
+ *    them.
+ */
 import { join } from 'node:path'
 import { hasLiveWriter, logFileName } from '../../storage/index.ts'
 import { logBytesOf, type PartitionPath } from '../locate/resolve-path.ts'
@@ -16,47 +34,72 @@ export type { SourceSelection }
 
 /** A partition whose records can be read, in a directory or on a cluster. */
 export interface RecordSource extends PartitionName {
-  /** Begins to read. Close what it returns. Throws OffsetOutOfRangeError for a start outside the log. */
+  /**
+   * Opens a pass over the selected records. Close it. Throws OffsetOutOfRangeError for a start
+   * outside the log.
+   */
   open(selection: SourceSelection): SourcePass | Promise<SourcePass>
-  /** Whether another process is writing right now, so that an incomplete end is not damage. */
+  /**
+   * Whether another process is writing to the partition right now, so that an incomplete last batch
+   * is not damage.
+   */
   isBeingWritten(): boolean
-  /** Bytes of its batches; undefined if that is not known. */
+  /** The total size of the partition's batches; undefined if that is not known. */
   readonly sizeInBytes: number | undefined
-  /** `open` counts `last` among the selected records; see `openSelected`, which others need for it. */
+  /**
+   * Whether `open` itself counts `last` among the records that a filter selects. Other sources need
+   * `openSelected` for that.
+   */
   readonly selectsLast?: boolean | undefined
-  /** Falling offsets at which a search for the last selected records can begin. Without them it begins at the log start. */
+  /**
+   * Returns falling offsets at which a search for the last selected records can begin. If it is
+   * absent, the search begins at the log start.
+   */
   readonly backwardStarts?: ((selection: SourceSelection) => Iterable<bigint>) | undefined
-  /** The directory, if it is one. */
+  /** The partition directory; undefined for a partition of a cluster, or a merge of several. */
   readonly folder?: PartitionPath | undefined
-  /** The same directory, read through a listing of it. */
+  /** Returns a source for the same directory that reads through the given listing of it. */
   readonly onListing?: ((listed: ListedPartition) => RecordSource) | undefined
-  /** Base offset of the one segment that is read; undefined for all. */
+  /** The base offset of the one segment that is read; undefined if all are read. */
   readonly segment?: bigint | undefined
+  /**
+   * Present if the segment is one of several files that the user has named, and that are read as
+   * one log.
+   */
   readonly joined?: JoinedPart | undefined
 }
 
 export type SourcesWrapper = (sources: readonly RecordSource[]) => readonly RecordSource[]
 
-/** What a reader that follows topics is told. */
+/** The changes that a read which follows whole topics has to take in. */
 export interface TopicChanges {
   /**
-   * The partitions that have appeared since the last call. Throws if a cluster has replaced the
-   * only topic that is followed.
+   * Returns the partitions that have appeared since the last call. Throws if a cluster has replaced
+   * the only topic that is followed.
    */
   added(): readonly RecordSource[]
-  /** Resolves as soon as a response has arrived since the last call, and after `ms` at the latest. */
+  /**
+   * Resolves as soon as a cluster's response has arrived since the last call, and after `ms` at the
+   * latest.
+   */
   wait(ms: number): Promise<void>
 }
 
-/** Partitions, with the threads or the connections through which they are read. Close it. */
+/** The sources of a read, with the threads or the connections that they use. Close it. */
 export interface OpenedRecords {
   readonly sources: readonly RecordSource[]
-  /** A cluster has them, and so do the log directories in which several topics are followed. */
+  /**
+   * The watcher for new partitions. A cluster has one, and so do log directories in which several
+   * topics are followed.
+   */
   readonly changes?: TopicChanges | undefined
   close(): Promise<void>
 }
 
-/** A source that opens another one in its own way. */
+/**
+ * Returns a source for the same partition as `from`, with another `open`. Every wrapper of a source
+ * is made with this.
+ */
 export function derivedSource(
   from: RecordSource,
   own: Pick<RecordSource, 'open' | 'selectsLast'>,
@@ -71,7 +114,7 @@ export function derivedSource(
     segment,
     joined,
     isBeingWritten: () => from.isBeingWritten(),
-    // In a bucket, the size can take many requests.
+    // The size stays a getter, because in a bucket it can take many requests.
     get sizeInBytes() {
       return from.sizeInBytes
     },
@@ -81,17 +124,23 @@ export function derivedSource(
 
 export interface SourceReading {
   readonly range?: ReadRange
-  /** The records that are here are delivered before those that are elsewhere are reported, as for a reader that prints them. */
+  /**
+   * Whether the records that are here are delivered first, and those that are stored elsewhere are
+   * only reported afterwards, as for `read`. By default such a read is refused.
+   */
   readonly deliversPart?: boolean
 }
 
-/** The records of each chosen partition or segment. Throws InvalidArgumentError if others are elsewhere. */
+/**
+ * Returns a source for each selected partition or segment. Throws InvalidArgumentError if records
+ * of the range are stored elsewhere, such as in a bucket that was not named.
+ */
 export function sourcesOf(source: Source, reading: SourceReading = {}): RecordSource[] {
   surveyRecords(source, reading)
   return sourcesOfLogs(source, source.logs())
 }
 
-/** {@link sourcesOf} with one source for all named files of a log. */
+/** Like {@link partitionSourcesOf}, but with one source for all named files of a log. */
 export function wholeSourcesOf(source: Source): RecordSource[] {
   surveyRecords(source, {})
   return sourcesOfLogs(source, source.wholeLogs())
@@ -117,6 +166,7 @@ function sourcesOfLogs(source: Source, logs: readonly NamedLog[]): RecordSource[
   )
 }
 
+/** Returns the source of a partition directory, or of one segment in it. */
 export function folderSource(partition: PartitionPath, options: FolderOptions = {}): RecordSource {
   const { fs, dir, root } = partition
   const { segment, joined } = options
@@ -139,7 +189,7 @@ export function folderSource(partition: PartitionPath, options: FolderOptions = 
   }
 }
 
-/** Bytes of all sources, undefined if one of them does not know. */
+/** Returns the total size of the sources in bytes; undefined if one of the sizes is unknown. */
 export function sizeOfSources(sources: readonly RecordSource[]): number | undefined {
   const sizes = sources.map(({ sizeInBytes }) => sizeInBytes ?? Number.NaN)
   const sum = sizes.reduce((total, size) => total + size, 0)

@@ -1,3 +1,9 @@
+/**
+ * Views of records, which point into the bytes of a batch instead of copying them, and are reused
+ * from one record to the next. The output formats of `read` and `export` take them. A `RecordTable`
+ * has the positions of many records in one buffer, one row for each, and a `RecordContext` has the
+ * header fields of their batch.
+ */
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import { contextOf, type RecordContext } from '../../records/record-context.ts'
 import type { RecordTable } from '../../records/record-table.ts'
@@ -7,11 +13,11 @@ export type { RecordContext }
 
 const NOTHING = Buffer.alloc(0)
 
-/** A key or value where it lies, without a buffer of its own. */
+/** A key or a value as a range of a larger buffer, which saves a `Buffer` object for it. */
 export class ByteRange {
   source: Buffer = NOTHING
   start = 0
-  /** -1 for null. */
+  /** The length in bytes, or -1 for null. */
   length = -1
 
   static of(bytes: Buffer | null): ByteRange {
@@ -38,8 +44,9 @@ const headerKey = new ByteRange()
 const headerValue = new ByteRange()
 
 /**
- * A record as the formats of `read` and `export` take it. One view shows all rows of a table in turn, because an object, two
- * buffers and two bigints for each record cost more than writing it.
+ * A record as the formats of `read` and `export` take it. One view is moved over all rows of a
+ * table in turn, because an object, two buffers and two bigints for each record would cost more
+ * than writing it.
  */
 export class RecordView {
   context: RecordContext
@@ -48,10 +55,13 @@ export class RecordView {
   key = new ByteRange()
   value = new ByteRange()
   sequence = NO_SEQUENCE
-  /** The record as an object, if it had one already. Only such a record can have decoded parts. */
+  /**
+   * The record as an object, if the view was made from one. Only such a record can have a decoded
+   * key or value.
+   */
   record: LogRecord | undefined
   #headers: readonly RecordHeader[] = []
-  /** Has the headers, until somebody asks for them as objects. */
+  /** The table whose row `#row` has the headers, until they are asked for as objects. */
   #table: RecordTable | undefined
   #row = 0
 
@@ -71,7 +81,7 @@ export class RecordView {
     return view
   }
 
-  /** Shows a row of a table. */
+  /** Points the view at a row of a table. */
   moveTo(table: RecordTable, row: number): this {
     this.context = table.context(row)
     this.offset = table.offset(row)
@@ -98,7 +108,10 @@ export class RecordView {
     this.#table = undefined
   }
 
-  /** Shows the headers in order, without making buffers. The ranges are valid during the call. */
+  /**
+   * Calls `visit` for each header in order, without creating buffers. The ranges are valid only
+   * during the call.
+   */
   visitHeaders(
     visit: (key: ByteRange, value: ByteRange, index: number, isDecoded?: true) => void,
   ): void {
@@ -136,7 +149,7 @@ export interface ViewedRecord extends LogRecord {
 /** Returns the next record, which is valid until the next call, and undefined after the last one. */
 export type NextView = () => RecordView | undefined
 
-/** Records that are views, and become objects only for a caller that iterates. */
+/** A sequence of record views, which become objects only for a caller that iterates over it. */
 export class RecordViews implements Iterable<LogRecord> {
   readonly next: NextView
 
@@ -149,7 +162,10 @@ export class RecordViews implements Iterable<LogRecord> {
   }
 }
 
-/** Views of records that are objects or views already. */
+/**
+ * Returns a function that gives a view of each of the records in turn, whether they are objects or
+ * already views.
+ */
 export function viewsOfRecords(
   batch: Batch,
   records: Iterable<LogRecord | ViewedRecord>,

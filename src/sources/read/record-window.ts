@@ -1,3 +1,9 @@
+/**
+ * A window lets a reader process many small batches at once, without an event or an object for
+ * each. It parses their records into the rows of a `RecordTable`, which are positions in one
+ * buffer, and selects among the rows. A pass, which is one ordered walk over a partition
+ * (sources/read/record-pass.ts), fills it.
+ */
 import { OFFSET_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { PayloadBuffer } from '../../records/payload-buffer.ts'
 import type { RecordBatch } from '../../records/record-batch.ts'
@@ -10,19 +16,22 @@ import { copyShared } from '../../records/codec-tasks.ts'
 import type { ChosenOffsets } from './chosen-offsets.ts'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 
-/** A window takes no further batch once its records have so many bytes after decompression. It stays in the processor's cache until it is printed. */
+/**
+ * A window takes no further batch once its decompressed records have this many bytes, so that it
+ * stays in the processor's cache until it is printed.
+ */
 const WINDOW_BYTES = 256 * 1024
 const NO_BYTES = Buffer.alloc(0)
 
-/** Which records of a batch to take. */
+/** The criteria by which the records of a batch are selected. */
 export interface RecordRange extends TimeRange {
   readonly startOffset: bigint
-  /** Not included. */
+  /** The exclusive end of the selected offsets. */
   readonly endOffset?: bigint | undefined
   readonly maxDecompressedBytes?: number | undefined
   readonly filter?: RecordFilter | undefined
   readonly chosen?: ChosenOffsets | undefined
-  /** Called when the range ends in this batch. */
+  /** Called when a record at or beyond `endOffset` is reached. */
   readonly onEnd: () => void
 }
 
@@ -30,37 +39,61 @@ export interface RecordRange extends TimeRange {
 export type IsCommitted = (view: RecordView) => boolean
 
 /**
- * The selected records of some batches that follow each other. A pass has one window, which it fills again and again. A row is
- * tested only when it is asked for, so that a filter notes nothing about the records behind the last one that is wanted.
+ * The selected records of consecutive batches. A pass has one window, which it fills again and
+ * again. A row is tested only when it is asked for, so that a filter collects no findings from the
+ * records after the last wanted one.
  *
- * A window holds only ordinary batches, because a reader gets all their records at once. `PartitionWalk.passBuffered` ends it
- * before anything that needs a decision, such as a wrong checksum or a gap in the offsets.
+ * A window contains only ordinary batches, because a reader gets all their records at once.
+ * `PartitionWalk.passBuffered` ends it before anything that needs a decision, such as a wrong
+ * checksum or a gap in the offsets.
  *
- * A window takes only bytes that are in memory already, so it never waits. In a merge or a followed directory, each batch comes alone.
+ * A window takes only bytes that are already in memory, so it never waits. In a merge or a followed
+ * directory, each batch comes alone.
  */
 export class RecordWindow {
   readonly table = new RecordTable()
   readonly range: RecordRange
-  /** Absent where the source does not know. */
+  /**
+   * Returns whether a record's transaction was committed. It is undefined where the source cannot
+   * know that.
+   */
   readonly isCommitted: IsCommitted | undefined
-  /** The rows are decoded, and a mark after each value tells `print.c` how. */
+  /**
+   * Whether the rows have been decoded, with a mark after each value that tells
+   * `packages/loops/print.c` how.
+   */
   readonly hasMarks: boolean = false
-  /** Of the batches that were added, as they are stored. */
+  /** The stored size of the batches that were added. */
   sizeInBytes = 0
-  /** All rows are selected, so a caller may take many at once and move {@link row} past them. */
+  /**
+   * Whether all rows are selected, so that a caller may take many at once and move {@link row} past
+   * them.
+   */
   isWhole = false
   /** The first row that has not been asked for. */
   row = 0
-  /** The codec pool may decompress the batches that follow in the same buffer. */
+  /**
+   * Whether the threads of the codec pool may decompress ahead the batches that follow in the same
+   * buffer.
+   */
   usesPool = false
-  /** The range as numbers. They are rounded only beyond what a table holds. */
+  /**
+   * The range as numbers. Rounding affects only values that are larger than any that a table
+   * accepts.
+   */
   readonly #limits: { from: number; to: number; since: number; until: number }
   readonly #selectsAll: boolean
   #view: RecordView | undefined
-  /** Holds the payload of a batch that came alone from the codec pool, whose memory other passes use too. */
+  /**
+   * A copy of the payload of a single batch that the codec pool has decompressed, because other
+   * passes reuse the pool's memory.
+   */
   #pooled = NO_BYTES
   #payloads: PayloadBuffer | undefined
-  /** The last batch that came alone would have filled a window, so the next one is not decompressed on trial. */
+  /**
+   * Whether the last single batch would have filled a window by itself. The next one is then not
+   * decompressed just to see whether it fits.
+   */
   #hasLargePayloads = false
 
   constructor(range: RecordRange, isCommitted?: IsCommitted) {
@@ -76,8 +109,9 @@ export class RecordWindow {
   }
 
   /**
-   * Makes one batch of any size the window. Returns false if the table declines it; the table's `bytes` are its payload then, if
-   * it is compressed. Throws what decompressing throws.
+   * Fills the window with one batch of any size. Returns false if the table declines the batch,
+   * whose records then have to be read as objects. If it is compressed, the table's `bytes` are
+   * then its payload. Throws if the batch cannot be decompressed.
    */
   open(batch: RecordBatch): boolean {
     this.clear()
@@ -95,7 +129,10 @@ export class RecordWindow {
     return this.#addRows(batch, 0, payload.length)
   }
 
-  /** The decompressed records of a batch, valid until the next call. Throws what decompressing throws. */
+  /**
+   * Returns the decompressed records of a batch, which are valid until the next call. Throws if the
+   * batch cannot be decompressed.
+   */
   payloadOf(batch: RecordBatch): Buffer {
     const ready =
       this.usesPool && codecPool.recordsOf(batch, 'none', this.range.maxDecompressedBytes)
@@ -114,9 +151,10 @@ export class RecordWindow {
   }
 
   /**
-   * Adds an intact batch that lies within the offsets of the range. Returns false if it has to wait for the next window, or to come
-   * alone.
-   * @param sharesSource the next batches lie in the same buffer, so that their records need no copy
+   * Adds an intact batch that lies within the offsets of the range. Returns false if it has to wait
+   * for the next window, or to come alone.
+   * @param sharesSource whether the next batches lie in the same buffer, so that their records need
+   * no copy
    */
   add(batch: RecordBatch, sharesSource: boolean): boolean {
     const { table } = this
@@ -140,7 +178,10 @@ export class RecordWindow {
     )
   }
 
-  /** A batch that lacks the texts of the filter is not divided into records at all. */
+  /**
+   * Adds the rows of a batch whose records lie from `start` to `end` in the table's bytes. A batch
+   * that lacks the texts of the filter is not parsed at all.
+   */
   #addRows(batch: RecordBatch, start: number, end: number): boolean {
     const { table } = this
     const from = table.bytes === batch.source ? batch.start : start
@@ -152,12 +193,12 @@ export class RecordWindow {
     return true
   }
 
-  /** How many rows from {@link row} on have their bytes in the table. */
+  /** The number of rows from {@link row} on that have their bytes in the table. */
   get rowsInTable(): number {
     return this.table.rowCount - this.row
   }
 
-  /** The next selected row of the table, or -1 after the last one. */
+  /** Returns the next selected row of the table, or -1 after the last one. */
   nextRow(): number {
     if (!this.isWhole) return this.#nextTested()
     return this.row < this.table.rowCount ? this.row++ : -1
@@ -183,7 +224,10 @@ export class RecordWindow {
     return -1
   }
 
-  /** Counts the selected rows, up to the end of the batch in which there are `enough`. */
+  /**
+   * Counts the remaining selected rows. It stops at the end of the batch in which the count reaches
+   * `enough`.
+   */
   count(enough: number): number {
     let count = 0
     for (let row = this.nextRow(); row >= 0; row = this.nextRow())
@@ -191,12 +235,15 @@ export class RecordWindow {
     return count
   }
 
-  /** A row in the window's one view. */
+  /**
+   * Returns a view of a row. The window has only one view, so the result is valid until the next
+   * call.
+   */
   viewOf(row: number): RecordView {
     return (this.#view ??= new RecordView(this.table.context(row))).moveTo(this.table, row)
   }
 
-  /** {@link nextRow} as a view. */
+  /** Returns the next selected row as a view, or undefined after the last one. */
   readonly next: NextView = () => {
     const row = this.nextRow()
     return row < 0 ? undefined : this.viewOf(row)

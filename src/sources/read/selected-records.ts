@@ -1,3 +1,9 @@
+/**
+ * Selects, counts and iterates over the records of a single batch. The fast way is through a
+ * window, which has the records as rows of a table without an object for each
+ * (sources/read/record-window.ts). Batches that the table declines are decoded into objects
+ * instead.
+ */
 import { isDataError } from '../../base/machine-failure.ts'
 import type { Batch } from '../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -8,7 +14,7 @@ import { type NextView, viewsOfRecords } from './record-view.ts'
 import { type RecordRange, RecordWindow } from './record-window.ts'
 import { isInTime, isWhollyInTime, mayBeInTime, type TimeRange } from './time-range.ts'
 
-/** Whether records of a batch can be selected, by its header. */
+/** Whether a batch may have selected records, judged by its header. */
 export function mayHoldSelected(
   batch: Batch,
   selection: TimeRange &
@@ -19,7 +25,10 @@ export function mayHoldSelected(
   return selection.filter?.acceptsHeader(batch) !== false && mayBeInTime(batch, selection)
 }
 
-/** The number of records of a batch that is selected whole; undefined if its records must be asked. */
+/**
+ * Returns the record count of a batch if its header shows that all its records are selected;
+ * undefined if they have to be tested.
+ */
 export function wholeCountOf(
   batch: Batch,
   range: RecordRange,
@@ -36,8 +45,9 @@ export function wholeCountOf(
 }
 
 /**
- * The selected records of a batch, the first of which comes only after all have been checked. Formats and filters take them through
- * the window of the pass. Legacy messages, and what the table declines, go through the engine's decoder, which names the damage.
+ * The selected records of a batch. The first one is delivered only after all have been checked.
+ * Formats and filters take them through the window of the pass. Legacy messages, and batches that
+ * the table declines, go through the engine's decoder, which throws an error that names the damage.
  */
 export class SelectedRecords implements Iterable<LogRecord> {
   readonly #batch: Batch
@@ -50,7 +60,10 @@ export class SelectedRecords implements Iterable<LogRecord> {
     this.#window = window
   }
 
-  /** Undefined if the records have to be taken as objects. */
+  /**
+   * Loads the batch into the window and returns that; undefined if the records have to be taken as
+   * objects.
+   */
   inWindow(): RecordWindow | undefined {
     if (!(this.#batch instanceof RecordBatch) || this.#declined !== undefined) return undefined
     if (this.#window.open(this.#batch)) return this.#window
@@ -58,13 +71,17 @@ export class SelectedRecords implements Iterable<LogRecord> {
     return undefined
   }
 
-  /** Without a filter every record becomes an object, and a table would save nothing. */
+  /**
+   * Iterates over the records as objects. The window is used only with a filter: without one, every
+   * record becomes an object, and a table would save nothing.
+   */
   [Symbol.iterator](): Iterator<LogRecord> {
     const { range } = this.#window
     const window = range.filter && this.inWindow()
     return window ? recordsOfWindow(window) : recordsInRange(this.#checked(), range)
   }
 
+  /** Returns all records of the batch, after a first run over them that throws for any damage. */
   #checked(): Iterable<LogRecord> {
     const batch = this.#batch
     const { maxDecompressedBytes } = this.#window.range
@@ -77,7 +94,7 @@ export class SelectedRecords implements Iterable<LogRecord> {
   }
 }
 
-/** Throws what decoding the records throws. */
+/** Counts the selected records of a batch. Throws if they cannot be decoded. */
 export function countOf(records: Iterable<LogRecord>): number {
   const window = windowOf(records)
   if (window !== undefined) return window.count(Infinity)
@@ -87,7 +104,10 @@ export function countOf(records: Iterable<LogRecord>): number {
   return count
 }
 
-/** Counts the selected records of batches that a pass does not deliver. They add nothing to the findings of its filter. */
+/**
+ * Counts the selected records of batches that a pass does not deliver, such as aborted ones. It
+ * uses a copy of the filter, so that these records do not affect the filter's notes.
+ */
 export class QuietCounter {
   readonly #range: RecordRange
   #window: RecordWindow | undefined
@@ -96,7 +116,7 @@ export class QuietCounter {
     this.#range = range
   }
 
-  /** Undefined if the records are damaged. */
+  /** Returns the number of selected records in a batch; undefined if its records are damaged. */
   countOf(batch: Batch): number | undefined {
     const range = this.#range
     this.#window ??= new RecordWindow({
@@ -112,10 +132,10 @@ export class QuietCounter {
     }
   }
 
-  /** Tells a listener of a batch that is left out, unless none of its records is selected. */
+  /** Reports a batch that is left out to a listener, unless none of its records is selected. */
   leaveOut(batch: Batch, listener: ((batch: LeftOutBatch) => void) | undefined): void {
     const { startOffset, endOffset, chosen } = this.#range
-    // The pass that has chosen the offsets has reported this batch.
+    // With chosen offsets, the earlier pass that has chosen them has already reported this batch.
     if (listener === undefined || chosen !== undefined) return
     const { baseOffset, lastOffset } = batch
     const count =
@@ -130,13 +150,19 @@ export class QuietCounter {
   }
 }
 
-/** The window of a batch's `records()`; undefined if they have to be taken as objects. Throws what decompressing throws. */
+/**
+ * Returns the window for the result of a batch's `records()`; undefined if the records have to be
+ * taken as objects. Throws if the batch cannot be decompressed.
+ */
 export function windowOf(records: Iterable<LogRecord>): RecordWindow | undefined {
   if (records instanceof RecordWindow) return records
   return records instanceof SelectedRecords ? records.inWindow() : undefined
 }
 
-/** The selected records of a batch. It throws for a damaged record before it returns the first one. */
+/**
+ * Returns a function that gives a view of each selected record of a batch. A damaged record makes
+ * it throw before the first view.
+ */
 export function viewsOf(selected: {
   readonly batch: Batch
   readonly records: () => Iterable<LogRecord>

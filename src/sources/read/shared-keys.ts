@@ -3,23 +3,28 @@ import { HashTable, TABLE_COUNT } from '../../base/collections/hash-table.ts'
 import { HASH_WORDS, type KeyHashes } from '../../base/collections/latest-offsets.ts'
 
 /**
- * The low bits of a slot's third word have the place of the partition, and below it whether the key is deleted there.
+ * The number of low bits in a slot's third word that are not part of the hash. Bit 0 says whether
+ * the key is deleted in its partition, and the bits above it are that partition's index in
+ * `#partitions`.
  */
 const OWN_BITS = 20
 const HASH_MASK = -1 << OWN_BITS
 
 /**
- * Finds a key that occurs in several partitions of one topic, whose offsets do not tell which record is the latest. It
- * keeps 79 bits of each key's hash, in about 16 bytes.
+ * Finds a key that occurs in several partitions of one topic, for `--latest-per-key`. Offsets of
+ * different partitions do not show which record is the latest, so such a topic is refused. It keeps
+ * 79 bits of each key's hash in a slot of three 32-bit words, which takes about 16 bytes.
  */
 export class SharedKeys {
   readonly #tables = Array.from({ length: TABLE_COUNT }, () => new HashTable(HASH_WORDS, HASH_MASK))
-  /** The number of each partition, by its place. */
+  /** The numbers of the partitions, in the order in which they were added. */
   readonly #partitions: number[] = []
 
   /**
-   * Takes the keys of a partition, and frees them. A key that is deleted everywhere has no row, in whatever order.
-   * @returns another partition that has one of them
+   * Adds the keys of a partition, and frees the memory of `hashes`. A key that is deleted in both
+   * partitions does not count, because it has no row in either order.
+   * @returns the number of another partition that has one of the keys, or undefined if there is
+   * none
    */
   add(partition: number, hashes: KeyHashes): number | undefined {
     if (!this.#partitions.includes(partition)) this.#partitions.push(partition)
@@ -29,6 +34,8 @@ export class SharedKeys {
     for (let from = 0; from < hashes.length; from += HASH_WORDS) {
       const first = hashes[from] ?? 0
       const third = hashes[from + 2] ?? 0
+      // Bit 0 of a hash's first word marks a deleted key. In a slot it is always set, because 0
+      // marks an empty slot.
       const isDeleted = first & 1
       slot[0] = first | 1
       slot[1] = hashes[from + 1] ?? 0

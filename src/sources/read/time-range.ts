@@ -1,14 +1,17 @@
 import type { Batch } from '../../records/batch.ts'
 
-/** The times that records are selected by, wherever they are in the log. */
+/**
+ * A range of timestamps by which records are selected. Timestamps need not rise with the offsets,
+ * so a record may match anywhere in the log.
+ */
 export interface TimeRange {
-  /** Included. */
+  /** The inclusive start, in milliseconds since 1970. */
   readonly startTimestamp?: bigint | undefined
-  /** Not included. */
+  /** The exclusive end, in milliseconds since 1970. */
   readonly endTimestamp?: bigint | undefined
 }
 
-/** Whether the range leaves out any time. */
+/** Whether the range has a start or an end. */
 export function hasTimes({ startTimestamp, endTimestamp }: TimeRange): boolean {
   return startTimestamp !== undefined || endTimestamp !== undefined
 }
@@ -18,14 +21,17 @@ export function isInTime(timestamp: bigint, { startTimestamp, endTimestamp }: Ti
   return endTimestamp === undefined || timestamp < endTimestamp
 }
 
-/** Whether a batch can hold records of the range, by its header: that has the largest time, and not the smallest. */
+/**
+ * Whether a batch may have records in the range, judged by its header. The header has the largest
+ * timestamp but not the smallest.
+ */
 export function mayBeInTime(batch: Batch, range: TimeRange): boolean {
   if (!hasTimes(range)) return true
   if (hasOneTime(batch)) return isInTime(batch.maxTimestamp, range)
   return range.startTimestamp === undefined || batch.maxTimestamp >= range.startTimestamp
 }
 
-/** Whether all records of a batch are in the range, as far as the header can say it. */
+/** Whether a batch's header proves that all its records are in the range. */
 export function isWhollyInTime(batch: Batch, range: TimeRange): boolean {
   if (!hasTimes(range)) return true
   return (

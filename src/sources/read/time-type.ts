@@ -1,3 +1,7 @@
+/**
+ * Converts the dates and times in decoded values, and those that a user writes in `--where`, to
+ * nanoseconds, so that they can be compared.
+ */
 import { parseDateTime } from '../../base/text/date-time.ts'
 
 export const UNIT_NANOS = {
@@ -10,31 +14,40 @@ export const UNIT_NANOS = {
 /** How a schema stores a date, a time of day or a timestamp. */
 export interface TimeType {
   readonly kind: 'date' | 'time' | 'timestamp'
-  /** The unit of the stored number. For a text, it is the unit of its column. */
+  /**
+   * The unit of the stored number. For a text, it is the unit of the column that an export writes
+   * it to.
+   */
   readonly unit: keyof typeof UNIT_NANOS
   readonly isUtc?: boolean
-  /** The value is ISO 8601 instead of a number. */
+  /** Whether the value is an ISO 8601 text instead of a number. */
   readonly isText?: boolean
-  /** The stored numbers that stand for an infinite time, with its sign. */
+  /** The stored numbers that stand for an infinite time, each with its sign as 1 or -1. */
   readonly infinities?: ReadonlyMap<bigint, bigint>
 }
 
-/** These nanoseconds are later than any time that 64 bits can store. */
+/**
+ * The nanoseconds that stand for an infinite time. They are later than any time that 64 bits can
+ * store.
+ */
 export const INFINITE_NANOS = 2n ** 128n
 
 const INFINITY = /^([+-]?)infinity$/i
 const BELOW_MILLISECONDS = /(?::\d\d|T\d{6})[.,]\d{3}(\d{1,6})/i
 const SIGNED_YEAR = /^[+-]\d{4,9}(?=-)/
-/** The calendar repeats after 400 years. */
+/** The length of 400 years, after which the calendar repeats. */
 const CYCLE_NANOS = 146_097n * UNIT_NANOS.DAYS
 
-/** The nanoseconds since 1970, or since midnight, of a stored number. */
+/** Converts a stored number to nanoseconds since 1970, or since midnight for a time of day. */
 export function nanosOfCount(count: bigint, { unit, infinities }: TimeType): bigint {
   const sign = infinities?.get(count)
   return sign === undefined ? count * UNIT_NANOS[unit] : sign * INFINITE_NANOS
 }
 
-/** The same for a text, which is in UTC unless it has a zone. Undefined if it is no such time. */
+/**
+ * Converts a text to nanoseconds since 1970, or since midnight for a time of day. The text is in
+ * UTC unless it has a zone. Returns undefined if it is no time of this kind.
+ */
 export function parseNanos(text: string, kind: TimeType['kind']): bigint | undefined {
   if (kind === 'time') return parseTimeOfDay(text)
   const sign = INFINITY.exec(text)?.[1]
@@ -49,7 +62,10 @@ export function parseNanos(text: string, kind: TimeType['kind']): bigint | undef
   return BigInt(Math.trunc(year / 400)) * CYCLE_NANOS + BigInt(ms) * UNIT_NANOS.MILLIS + finer
 }
 
-/** A zone can move a time into another day. PostgreSQL's 24:00 stays the end of the day. */
+/**
+ * Parses a time of day. A zone can move it into another day, so the result wraps around at
+ * midnight. PostgreSQL's 24:00 stays the end of the day.
+ */
 function parseTimeOfDay(text: string): bigint | undefined {
   const nanos = parseNanos(`1970-01-01 ${text}`, 'timestamp')
   if (nanos === undefined || text.startsWith('24')) return nanos

@@ -1,3 +1,8 @@
+/**
+ * Finds the outcomes of transactions for a read without `--isolation`, by scanning ahead of the
+ * reader only as far as each marker. sources/outcomes/transaction-outcomes.ts explains the whole
+ * scheme.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
@@ -10,7 +15,10 @@ export interface LookaheadOptions extends Omit<
   TransactionScanOptions,
   'start' | 'highWatermark' | 'checkpoint'
 > {
-  /** Where a scan begins that has to decide the batch at an offset, and what decides the batches before the scan. */
+  /**
+   * Returns where a scan begins that has to decide the batch at `offset`. If that is after the
+   * batch, `before` decides the earlier batches from the transaction indexes.
+   */
   readonly startFor: (
     offset: bigint,
   ) => Pick<TransactionScanOptions, 'start'> & { readonly before?: IndexedAborts }
@@ -23,20 +31,22 @@ interface Doubt extends TransactionInDoubt {
   readonly isAtLoss: boolean
 }
 
+/** The scan that is under way. */
 interface Begun {
-  /** The first offset that it can decide. */
+  /** The first offset that the scan can decide. */
   from: Int64
   readonly scan: TransactionScan
   readonly before: IndexedAborts | undefined
   isFinished: boolean
-  /** Each transaction with a batch below this offset has ended. */
+  /** The offset below which every batch belongs to a transaction that has ended. */
   decidedBelow: Int64
 }
 
 /**
- * Finds out how the transaction of a batch has ended. It reads nothing until it is asked, and at first only from that batch to its marker.
- * It forgets the transactions before the batch, and begins again if it is asked for one of them. A marker counts
- * wherever the high watermark is. Close it.
+ * Finds out how the transaction of a batch has ended. It reads nothing until it is asked, and at
+ * first only from that batch to its marker. It forgets the transactions before the batch, and
+ * begins again if it is asked for one of them. A marker counts even above the high watermark. Close
+ * it.
  */
 export class TransactionLookahead {
   readonly #options: LookaheadOptions
@@ -47,7 +57,10 @@ export class TransactionLookahead {
     this.#options = options
   }
 
-  /** @param batch has records of a transaction */
+  /**
+   * Returns the outcome of a batch's transaction, which is `open` if the log has no marker for it.
+   * @param batch a transactional batch that is not a marker
+   */
   outcomeOf(batch: TransactionPart): Outcome {
     const offset = baseOffsetOf(batch)
     const begun = this.#begunFor(offset)
@@ -56,21 +69,30 @@ export class TransactionLookahead {
     return begun.scan.aborted.has(producerIdOf(batch), offset) ? 'aborted' : 'committed'
   }
 
-  /** After {@link outcomeOf}: defined if that outcome is a guess, because the marker is missing. */
+  /**
+   * Returns the doubt if the outcome that {@link outcomeOf} has just given for a batch is a guess,
+   * because the marker is missing.
+   */
   doubtOf(batch: TransactionPart): Doubt | undefined {
     const outcomes = this.#begun?.scan.outcomes
     const doubt = outcomes?.doubtOf(batch)
     return outcomes && doubt && { ...doubt, isAtLoss: outcomes.isAtLoss(doubt) }
   }
 
-  /** The transactions that have a batch up to an offset, and no marker there. The scan must not have passed that offset. */
+  /**
+   * Returns the transactions that are still open after `offset`. The scan must not have passed that
+   * offset yet.
+   */
   openAfter(offset: bigint): OngoingTransaction[] {
     const { scan } = this.#begunFor(offset)
     while (scan.nextOffset <= offset && scan.advance(offset + 1n));
     return scan.outcomes.open.values().filter(({ firstOffset }) => firstOffset <= offset)
   }
 
-  /** The reader has met damage, next to which a header may be false. */
+  /**
+   * Records that the reader has found damage. A header next to damage may be false, so the scan
+   * begins again and checks each batch.
+   */
   damaged(): void {
     this.#mustCheck = true
     if (this.#begun?.scan.isChecked !== false) return
@@ -78,7 +100,7 @@ export class TransactionLookahead {
     this.#begun = undefined
   }
 
-  /** The log may have grown. */
+  /** Forgets the cached evidence, because the log may have grown. */
   refresh(): void {
     this.#begun?.scan.outcomes.refresh()
   }
@@ -93,7 +115,8 @@ export class TransactionLookahead {
     const { scan } = begun
     const isUndecided = (): boolean => scan.nextOffset <= offset || scan.outcomes.open.has(batch)
     if (!isUndecided()) return true
-    // At damage the scan begins again, and forgets what it has decided.
+    // At damage the scan begins again and forgets its outcomes, so nothing counts as decided until
+    // it has finished.
     begun.decidedBelow = 0
     while (isUndecided()) {
       if (begun.isFinished) return false

@@ -1,3 +1,8 @@
+/**
+ * The second walk over a log, which runs ahead of a reader to find the transaction markers before
+ * the records are delivered. `TransactionLookahead` and `TransactionView` drive it, and
+ * sources/outcomes/transaction-outcomes.ts explains the whole scheme.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -19,13 +24,18 @@ export interface TransactionScanOptions {
   readonly log: LogPlace
   /** The files of that log as the reader sees them. */
   readonly context: SegmentContext
+  /** The offset at which the scan begins, with the producer state there. */
   readonly start: ProducersAt
   readonly follow: boolean
   readonly highWatermark: bigint
-  /** The high watermark as the log directory has it, which is beyond the log end if that is lost. */
+  /**
+   * The high watermark in the log directory's checkpoint, if any. Unlike `highWatermark`, it lies
+   * beyond the log end if that end is lost.
+   */
   readonly checkpoint: bigint | undefined
 }
 
+/** The state of one attempt, which is replaced when the scan begins again. */
 interface Scan {
   readonly isChecked: boolean
   readonly walker: PartitionWalk
@@ -34,14 +44,17 @@ interface Scan {
   highWatermark: bigint
   /** The transactions whose markers are at or above the high watermark, and so still hold the last stable offset back. */
   unreplicated: CompletedTransaction[]
-  /** Two batches overlap, and either may be false: the lowest offset that they can have, and the byte position between them. */
+  /**
+   * Present while the scan is at two batches whose offsets overlap, so that either may be false. It
+   * has the lowest offset that they can have, and the byte position between them.
+   */
   overlap?: { readonly from: bigint; readonly position: number } | undefined
 }
 
 /**
- * A walk ahead of a reader, which finds the open and the aborted transactions from their markers, even if a transaction index is
- * missing or wrong. It reads headers, and begins again with all checks if it meets damage, because a header next to damage may be
- * false. Close it.
+ * Finds the open and the aborted transactions from their markers, even if a transaction index is
+ * missing or wrong. It reads only headers at first. If it finds damage, it begins again and checks
+ * every batch, because a header next to damage may be false. Close it.
  */
 export class TransactionScan {
   readonly #options: TransactionScanOptions
@@ -64,7 +77,7 @@ export class TransactionScan {
     return this.#scan.outcomes
   }
 
-  /** All batches below this offset were passed. */
+  /** The offset below which all batches have been scanned. */
   get nextOffset(): bigint {
     return this.#scan.walker.wantedOffset
   }
@@ -103,15 +116,16 @@ export class TransactionScan {
     }
   }
 
-  /** Begins again, and checks each batch. */
+  /** Begins again from the start, and checks each batch's checksum and offsets. */
   beginChecked(): void {
     this.close()
     this.#scan = this.#begin('whole')
   }
 
   /**
-   * Takes in the next event of the walk, and the batches after it that were read with it; false at the log end.
-   * @param endOffset those batches end below it
+   * Takes in the next event of the walk, and the following batches that are already in memory.
+   * Returns false at the log end.
+   * @param endOffset the offset below which those following batches must end
    */
   advance(endOffset = MAX_INT64): boolean {
     const { walker, outcomes, isChecked } = this.#scan
@@ -135,7 +149,10 @@ export class TransactionScan {
     return true
   }
 
-  /** At the end of a log that is not followed: ends the transactions whose markers are lost there. */
+  /**
+   * Ends the transactions whose markers are lost after the last batch. Call it at the end of a log
+   * that is not followed.
+   */
   finish(): void {
     this.#addLost(this.#scan.outcomes.lostAtEnd())
   }
@@ -152,7 +169,10 @@ export class TransactionScan {
     if (walker.nextOffset > from) outcomes.passed(walker.nextOffset)
   }
 
-  /** A buffered batch has its checksum, follows no gap and is below the high watermark, so it needs none of the checks of `#take`. */
+  /**
+   * Takes in a batch that was already in memory. It has a right checksum, follows no gap and is
+   * below the high watermark, so it needs none of the checks of `#take`.
+   */
   readonly #takeBuffered = (batch: Batch): boolean => {
     const { outcomes, aborted } = this.#scan
     try {
@@ -166,7 +186,10 @@ export class TransactionScan {
     }
   }
 
-  /** A marker that is left out for an overlap may be the true batch, and its checksum proves the outcome in any case. */
+  /**
+   * Handles the events of two overlapping batches. If the skipped one is a marker, it still ends
+   * its transaction: it may be the true batch, and its checksum proves the outcome in any case.
+   */
   #followOverlap(event: WalkEvent, nextOffset: bigint): void {
     const scan = this.#scan
     if (event.kind === 'doubted')
@@ -178,7 +201,10 @@ export class TransactionScan {
     scan.outcomes.damaged()
   }
 
-  /** @returns false for a damaged batch, which reading comes upon too, and reports */
+  /**
+   * Takes in one batch.
+   * @returns false for a damaged batch, which the reader will find too, and report
+   */
   #take(header: Batch, offsets: BatchOffsets): boolean {
     const { walker, outcomes, isChecked, overlap } = this.#scan
     try {
@@ -187,7 +213,8 @@ export class TransactionScan {
       if (needsCheck && !batch.isValid()) return false
       this.#addLost(outcomes.lostBefore(offsets))
       const completed = outcomes.observe(batch, offsets)
-      // A marker whose offset has grown beyond the high watermark would end reading before the damage.
+      // An overlapping marker counts by its lowest possible offset. If damage has raised its offset
+      // above the high watermark, reading would otherwise end before the damage is reported.
       const isReplicated = overlap && overlap.from < this.#options.highWatermark
       if (completed !== undefined) this.#add(completed, isReplicated)
       return true
@@ -197,7 +224,10 @@ export class TransactionScan {
     }
   }
 
-  /** A marker with damaged attributes still has its size. */
+  /**
+   * Whether a batch may be a marker, and so has to be read whole. A marker with damaged attributes
+   * still has a marker's size.
+   */
   #mayBeMarker({ isControl, sizeInBytes }: Batch): boolean {
     return isControl || (sizeInBytes === MARKER_BYTES && this.#scan.outcomes.open.size > 0)
   }

@@ -1,3 +1,8 @@
+/**
+ * Finds the last stable offset and the aborted transactions for `read_committed`, by scanning the
+ * log to its end before the read begins. sources/outcomes/transaction-outcomes.ts explains the
+ * whole scheme.
+ */
 import { lowest } from '../../base/collections/highest.ts'
 import { baseOffsetOf, producerIdOf } from '../outcomes/int64.ts'
 import type { TransactionInDoubt } from '../outcomes/lost-marker.ts'
@@ -8,13 +13,22 @@ import type { IndexedAborts } from '../outcomes/indexed-aborts.ts'
 import { TransactionScan, type TransactionScanOptions } from './transaction-scan.ts'
 
 export interface TransactionViewOptions extends TransactionScanOptions {
-  /** The state at or below an offset. With it the walk begins again further back when an earlier transaction matters. */
+  /**
+   * Returns the producer state at or below an offset. If it is given, the scan begins again further
+   * back when an earlier transaction matters, as for `--last`.
+   */
   readonly earlierStart: ((offset: bigint) => ProducersAt) | undefined
-  /** For the batches before the walk, if it begins later than the reader does. */
+  /**
+   * The aborts for the batches before the scan's start, if the scan begins later than the reader
+   * does.
+   */
   readonly before: IndexedAborts | undefined
 }
 
-/** The transactions of a partition as far as they have been decided, from a scan to the log end. */
+/**
+ * The outcomes of a partition's transactions as far as they are decided. The constructor scans to
+ * the log end. Close it.
+ */
 export class TransactionView {
   #options: TransactionViewOptions
   #scan: TransactionScan
@@ -37,7 +51,10 @@ export class TransactionView {
     this.#include(this.lastStableOffset)
   }
 
-  /** Each new walk covers at least twice the offsets of the one before, so that the work stays linear. */
+  /**
+   * Scans again from further back if `offset` lies before the scan's start. Each new scan covers at
+   * least twice the offsets of the one before, so that the total work stays linear.
+   */
   #include(offset: bigint): void {
     const {
       start: { from },
@@ -53,7 +70,10 @@ export class TransactionView {
     this.#walkToEnd()
   }
 
-  /** A damaged producer id looks like a transaction that never ends. */
+  /**
+   * Whether the batch at the last stable offset is damaged. A damaged producer id looks like a
+   * transaction that never ends.
+   */
   #isHeldByDamage(): boolean {
     const { context, start, highWatermark } = this.#options
     const startOffset = this.#scan.lastStableOffset
@@ -62,7 +82,11 @@ export class TransactionView {
     return first?.kind === 'damage'
   }
 
-  /** Takes in what was appended; the high watermark is the log end then, or that of the log directory. */
+  /**
+   * Scans what was appended.
+   * @param highWatermark the high watermark from the log directory's checkpoint; without one, the
+   * log end counts
+   */
   refresh(highWatermark: bigint | undefined): void {
     this.#scan.outcomes.refresh()
     while (this.#scan.advance());
@@ -70,7 +94,10 @@ export class TransactionView {
     this.lastStableOffset = this.#scan.lastStableOffset
   }
 
-  /** It grows with {@link refresh}. */
+  /**
+   * The transactions whose outcome is a guess, because their marker is missing. The list grows with
+   * {@link refresh}.
+   */
   get doubts(): readonly TransactionInDoubt[] {
     return this.#scan.outcomes.doubts
   }

@@ -2,8 +2,10 @@ import type { ReadEvent } from './record-pass.ts'
 import { type RecordSource, derivedSource } from './record-source.ts'
 
 /**
- * The same source, whose passes show each event to `onEvent` first. A pass waits if that returns a promise. A window is shown as
- * bytes that were passed, without waiting.
+ * Wraps a source so that `onEvent` observes each event of its passes (its ordered walks over the
+ * records) before the consumer gets it. The pass waits if `onEvent` returns a promise. A window,
+ * which has many batches at once, is reported as a `passed` event with its size, and without
+ * waiting.
  */
 export function watchedSource(
   source: RecordSource,

@@ -1,3 +1,10 @@
+/**
+ * Refuses a read that would be incomplete because some of its records are stored elsewhere, such as
+ * in the bucket of a tiered topic. The survey of a source (sources/locate/survey.ts) normally
+ * decides that from the selected range. With `--last` or a resumed export the start of the range is
+ * not known in advance, so this file checks it once it is. An omission is a part of the source that
+ * the answer lacks (sources/omission.ts).
+ */
 import type { Source } from '../locate/source.ts'
 import { type ReadRange, omissionsInRange } from '../locate/elsewhere.ts'
 import { type Omission, refuse } from '../omission.ts'
@@ -10,18 +17,22 @@ import {
   type SourceSelection,
 } from './record-source.ts'
 
+/** An empty range, for which the survey finds nothing missing. */
 const NO_OFFSETS: ReadRange = { startAt: 'latest', endOffset: 0n }
 
 export interface WholeReading extends Pick<SourceReading, 'deliversPart'> {
   readonly selection: SourceSelection
-  /** An export continues a file, which has the start of each partition. */
+  /**
+   * Whether an export continues an existing file, from which it learns the start offset of each
+   * partition.
+   */
   readonly isResumed?: boolean | undefined
 }
 
 /**
- * Opens the selected records. The survey of the source cannot tell whether they begin on the disk if only a search or the file that is
- * continued shows where they begin, so that is asked here.
- * @throws InvalidArgumentError if some of them are elsewhere
+ * Opens the selected records with `open`, and checks that they all are in the named files. Close
+ * the result.
+ * @throws InvalidArgumentError if some of them are stored elsewhere
  */
 export async function openWhole(
   source: Source,

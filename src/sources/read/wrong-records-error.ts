@@ -1,6 +1,10 @@
 import { InvalidInputError } from '../../base/errors.ts'
 
-/** A read has found that its result is wrong, maybe also in the records that it has given already. An export keeps none of them. */
+/**
+ * Thrown when a read finds that its result is wrong, possibly including the records that it has
+ * already delivered. An export then keeps none of them. The class is not public, so it has its
+ * parent's name.
+ */
 export class WrongRecordsError extends InvalidInputError {
   override readonly name = 'InvalidInputError'
 }
