@@ -3,10 +3,11 @@ import type { Batch } from '../../records/batch.ts'
 import { BatchScanner, type FileSystem } from '../../storage/index.ts'
 
 /**
- * The headers of a `.log` file as Kafka follows them. They end silently at damage, so this is only for those who ask what the
- * headers claim. Whoever reports on records takes `walkSegment` or `PartitionWalk`.
+ * Yields the batch headers of a `.log` file by following their size fields, as Kafka does, without
+ * checking anything. It ends silently at damage, so it is only for callers that ask what the
+ * headers claim. Code that reports on records uses `walkSegment` or `PartitionWalk`.
  *
- * @param startOf gives the position of the first batch, from the size of the file
+ * @param startOf returns the byte position of the first batch, given the size of the file
  */
 export function* believedHeaders(
   fs: FileSystem,

@@ -1,3 +1,8 @@
+/**
+ * Finds segments whose file names do not match the offsets of their batches, because somebody has
+ * renamed or swapped them. It also provides a file system that shows them under the right names, so
+ * that a reader that skips damage can read them in order. Nothing on the disk is changed.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { isDataError } from '../../base/machine-failure.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
@@ -15,18 +20,25 @@ import { believedHeaders } from './believed-headers.ts'
 
 const SEGMENT_FILES = [logFileName, offsetIndexFileName, timeIndexFileName, txnIndexFileName]
 
-/** The segments of a partition whose names do not fit their batches: the base offset that each should have, by the one that it has. */
+/**
+ * The misnamed segments of a partition: a map from the base offset in a segment's name to the base
+ * offset that it should have.
+ */
 export type FalseNames = ReadonlyMap<bigint, bigint>
 
 interface NamedSegment {
   readonly name: bigint
-  /** Of its first batch; undefined if there is none. */
+  /** The confirmed base offset of the segment's first batch; undefined if there is none. */
   readonly first: bigint | undefined
 }
 
 /**
- * Finds segments that somebody has renamed, or put in each other's place. A segment counts as one if its first batch is below its name, or not below
- * the next one's, if the second batch or a producer snapshot confirms the offset of the first, and if all segments then follow each other.
+ * Finds the misnamed segments of a partition. A segment counts as misnamed only if all of these are
+ * true:
+ *
+ * - Its first batch begins below its name, or not below the next segment's name.
+ * - The second batch or a producer snapshot confirms the offset of the first.
+ * - With the corrected names, all segments follow each other without overlap.
  */
 export function falseNames(fs: FileSystem, dir: string): FalseNames {
   const segments = segmentBases(fs, dir).map((name) => ({
@@ -62,7 +74,10 @@ function followEachOther(
   return true
 }
 
-/** The base offset of a log's first batch, if something confirms it. */
+/**
+ * Returns the base offset of a segment's first batch if the second batch or a producer snapshot
+ * confirms it, and otherwise undefined.
+ */
 function firstOffset(fs: FileSystem, dir: string, name: bigint): bigint | undefined {
   let first: OffsetRange | undefined
   for (const batch of offsetRanges(fs, join(dir, logFileName(name)))) {
@@ -81,11 +96,14 @@ function lastOffset(fs: FileSystem, path: string): bigint | undefined {
 
 interface OffsetRange {
   readonly first: bigint
-  /** Included. */
+  /** The last offset of the batch, inclusive. */
   readonly last: bigint
 }
 
-/** What the headers of a log's batches say, up to the first damage. */
+/**
+ * Yields the offsets in the headers of a segment's batches, up to the first damage or legacy
+ * message.
+ */
 function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, void, void> {
   try {
     for (const batch of believedHeaders(fs, path)) {
@@ -97,10 +115,13 @@ function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, voi
   }
 }
 
-/** A partition directory that is only read, in which the files of each segment have the name that fits its batches. */
+/**
+ * A view for reading a partition directory, in which the files of each segment have the name that
+ * matches its batches.
+ */
 class RightNames extends RenamingFileSystem {
   readonly #dir: string
-  /** The name that a file has on the disk, by its right one. */
+  /** A map from the right name of a file to the name that it has on the disk. */
   readonly #actual = new Map<string, string>()
 
   constructor(below: FileSystem, dir: string, names: FalseNames) {
@@ -129,7 +150,10 @@ class RightNames extends RenamingFileSystem {
   }
 }
 
-/** A file system on which the segments of a partition have the names that fit their batches; the same one if they have. */
+/**
+ * Returns a file system on which the segments of a partition have the names that match their
+ * batches. That is `fs` itself if none is misnamed.
+ */
 export function withRightNames(
   fs: FileSystem,
   dir: string,

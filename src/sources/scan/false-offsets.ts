@@ -1,3 +1,9 @@
+/**
+ * Reads the headers of the batches after a position, for sources/scan/header-check.ts. No checksum
+ * covers a batch's base offset and leader epoch, so they can be checked only against the
+ * neighbouring batches. In this file, `log` is the index of a `.log` file in the partition's list
+ * of them.
+ */
 import {
   LAST_OFFSET_DELTA_POSITION,
   LOG_OVERHEAD_BYTES,
@@ -18,18 +24,22 @@ import {
   type OpenFile,
 } from '../../storage/index.ts'
 
+/** The number of following batches that are compared with a header. */
 const MAX_BATCHES = 16
-/** Headers are read in groups. */
+/** The number of headers that are read ahead at once. */
 const GROUP_BATCHES = 64
 const WINDOW_BYTES = 4096
-/** One flipped bit may make an offset negative. */
+/** The bounds that accept any offset, because one flipped bit may make an offset negative. */
 const ANY_OFFSET = { first: -MAX_INT64 - 1n, last: MAX_INT64 }
 
-/** Offsets and leader epoch of a batch, as its header claims; no checksum covers base offset and epoch. */
+/**
+ * The offsets and the leader epoch of a batch, as its header claims them. No checksum covers the
+ * base offset and the epoch.
+ */
 export interface BatchClaim {
   readonly baseOffset: bigint
   readonly lastOffset: bigint
-  /** Undefined before magic 2. */
+  /** The leader epoch; undefined before magic 2. */
   readonly epoch: number | undefined
 }
 
@@ -38,23 +48,27 @@ interface LaterBatch extends BatchClaim {
   readonly position: number
   readonly end: number
   readonly magic: number
-  /** Undefined until somebody asks. */
+  /** Whether the checksum is right; undefined until it is computed. */
   isIntact?: boolean
 }
 
-/** What is known of one log: the batches from a position on, and where the next header is. */
+/**
+ * The headers that were read ahead in one `.log` file. `position` is the byte position of the next
+ * header.
+ */
 interface Run {
   readonly batches: LaterBatch[]
   position: number
-  /** No batch is at `position`. */
+  /** Whether no batch begins at `position`. */
   isStopped: boolean
-  /** From this position on each batch begins above the end of the one before. */
+  /** The byte position from which each batch begins above the last offset of the one before. */
   risesFrom: number
 }
 
 /**
- * The batches that follow a position in a partition, up to 16 and across segments: witnesses for what the header of one
- * batch claims. Reads each header and checksum once while the positions asked for rise. Close it.
+ * The batches that follow a position in a partition, up to 16 and across segments. They are the
+ * evidence for or against the claim of one batch's header. Each header and checksum is read only
+ * once, as long as the positions that are asked for rise. Close it.
  */
 export class LaterBatches {
   readonly #fs: FileSystem
@@ -62,26 +76,29 @@ export class LaterBatches {
   readonly #runs = new Map<number, Run>()
   #open: { readonly log: number; readonly file: OpenFile } | undefined
 
-  /** @param logs paths of the `.log` files, in the order of their offsets */
+  /** @param logs the paths of the `.log` files, in the order of their offsets */
   constructor(fs: FileSystem, logs: readonly string[]) {
     this.#fs = fs
     this.#logs = logs
   }
 
   /**
-   * Whose checksums are right.
-   * @param position at which a batch ends in the log with the number `log`
+   * Returns the following batches whose checksums are right.
+   * @param position the byte position at which a batch ends, in the file with the index `log`
    */
   after(log: number, position: number): readonly BatchClaim[] {
     return this.#headers(log, position).filter((batch) => this.#isIntact(batch))
   }
 
-  /** The first of them, if it is in the same log. */
+  /** Returns the first following batch with a right checksum in the same file, if any. */
   nextIn(log: number, position: number): BatchClaim | undefined {
     return this.#headers(log, position).find((batch) => batch.log === log && this.#isIntact(batch))
   }
 
-  /** Whether one of them claims to begin at or below `offset`; computes no checksum. */
+  /**
+   * Whether one of the following batches claims to begin at or below `offset`. It computes no
+   * checksum.
+   */
   anyBeginsUpTo(offset: bigint, log: number, position: number): boolean {
     const run = this.#runOf(log)
     passUpTo(run, position)
@@ -105,7 +122,7 @@ export class LaterBatches {
     return found
   }
 
-  /** Makes sure that enough batches of a log are known, if it has them. */
+  /** Reads more headers of a file, unless `MAX_BATCHES` are known or the file has no more. */
   #fill(log: number, run: Run): void {
     if (run.isStopped || run.batches.length >= MAX_BATCHES) return
     try {
@@ -113,11 +130,13 @@ export class LaterBatches {
       const size = file.size()
       while (run.batches.length < GROUP_BATCHES && readNext(log, file, size, run));
     } catch (error) {
-      // The walk reports a damaged object when it gets there.
+      // A damaged object of a bucket or an archive is reported by the reader's own walk, when that
+      // gets there.
       if (!(error instanceof CorruptObjectError)) throw error
       run.isStopped = true
     }
-    // Of a log that is being written the same bytes may be a batch soon.
+    // The file is closed to drop its cached bytes, because a writer may soon complete a batch
+    // there.
     if (run.isStopped) this.close()
   }
 
@@ -150,7 +169,7 @@ export class LaterBatches {
   }
 }
 
-/** Reads the next header; false if no batch can be there. */
+/** Reads the next header into the run. Returns false if no batch can begin there. */
 function readNext(log: number, file: OpenFile, size: number, run: Run): boolean {
   const { position, batches } = run
   run.isStopped = !mayBeBatch(file, position, size, ANY_OFFSET)
@@ -176,7 +195,10 @@ function readNext(log: number, file: OpenFile, size: number, run: Run): boolean 
   return true
 }
 
-/** Forgets the batches before a position, and reads on from there if it lies after all that were read. */
+/**
+ * Forgets the batches before a position. If that lies after all headers that were read, reading
+ * continues from there.
+ */
 function passUpTo(run: Run, position: number): void {
   const { batches } = run
   while (batches[0] !== undefined && batches[0].position < position) batches.shift()
@@ -185,7 +207,10 @@ function passUpTo(run: Run, position: number): void {
   run.isStopped = false
 }
 
-/** Takes small reads from a window of the file, so that the headers of small batches cost few calls. */
+/**
+ * Serves small reads from a cached part of the file, so that the headers of small batches cost few
+ * system calls.
+ */
 class HeaderWindow extends ForwardingFile {
   readonly #window = Buffer.allocUnsafe(WINDOW_BYTES)
   #start = 0

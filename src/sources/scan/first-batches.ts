@@ -1,4 +1,7 @@
-/** What the first bytes of a file show without a walk. */
+/**
+ * Tests on the first bytes of a file, by which other code guesses whether the file is a Kafka log
+ * without reading all of it.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import { batchesIn } from '../../records/batches.ts'
 import {
@@ -9,7 +12,7 @@ import {
   SIZE_POSITION,
 } from '../../records/layout.ts'
 
-/** How many batches with a right checksum the bytes begin with. */
+/** Returns the number of consecutive batches with a right checksum at the start of the bytes. */
 export function countIntactBatches(head: Buffer): number {
   let count = 0
   ifIntact(() => {
@@ -21,10 +24,16 @@ export function countIntactBatches(head: Buffer): number {
   return count
 }
 
-/** Larger sizes are more probably other bytes. */
+/**
+ * The largest plausible batch size. A larger size field more probably belongs to bytes that are no
+ * batch.
+ */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
-/** The size of the batch that the bytes seem to begin with; undefined if they begin with no header. */
+/**
+ * Returns the size of the batch that the bytes seem to begin with; undefined if they do not begin
+ * like a batch header.
+ */
 export function findFirstBatchSize(head: Buffer): number | undefined {
   if (head.length < HEADER_SIZE_UP_TO_MAGIC || head[0] !== 0) return undefined
   const size = LOG_OVERHEAD_BYTES + head.readInt32BE(SIZE_POSITION)

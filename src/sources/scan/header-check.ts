@@ -1,3 +1,9 @@
+/**
+ * Detects a damaged base offset or leader epoch in a batch header. No checksum covers these two
+ * fields, so they are compared with the neighbouring batches and the other files of the partition.
+ * A claim is the offsets and the epoch as a header states them, and a walk is the caller's pass
+ * over the batches in order, such as a `PartitionWalk` or that of `verify`.
+ */
 import { join } from 'node:path'
 import { countWhile, firstAbove, positionAmong } from '../../base/collections/count-while.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -16,66 +22,85 @@ import {
 } from '../../storage/index.ts'
 import { type BatchClaim, LaterBatches } from './false-offsets.ts'
 
-/** Where a batch is. */
+/** The location of a batch. */
 export interface BatchPlace {
-  /** The offset in the name of its `.log` file. */
+  /** The base offset in the name of the batch's `.log` file. */
   readonly segment: bigint
-  /** Byte position after it. */
+  /** The byte position after the batch. */
   readonly end: number
 }
 
-/** What a walk knows of the log before a batch. */
+/** The state of a walk right before a batch. */
 export interface Predecessor {
   /** The offset after the last batch that was found to be right. */
   readonly nextOffset: bigint
-  /** False if damaged or unread bytes lie in between. They may hold any number of offsets. */
+  /**
+   * Whether the batch directly follows that one. It is false if damaged or unread bytes lie in
+   * between, which may contain any number of offsets.
+   */
   readonly isAdjacent: boolean
-  /** The batch right before, if it was left out for its offsets. */
+  /** The batch right before this one, if it was rejected for its offsets. */
   readonly leftOut?: BatchClaim | undefined
 }
 
-/** Why the offsets of a batch cannot be right. */
+/** The reason why the offsets of a batch cannot be right. */
 export interface OffsetProblem {
   /**
-   * `below-segment`: they are below the segment's first. `not-rising`: a batch before has them. `next-segment`: they reach into
-   * it. `contradicted`: the batches around it fit together without it.
+   * The kind of problem:
+   *
+   * - `below-segment`: the offsets are below the segment's base offset.
+   * - `not-rising`: an earlier batch already has them.
+   * - `next-segment`: they reach into the next segment.
+   * - `contradicted`: the batches around this one fit together without it.
    */
   readonly kind: 'below-segment' | 'not-rising' | 'next-segment' | 'contradicted'
-  /** After "a batch's" or "its". */
+  /** The description, which completes a sentence that begins with "a batch's" or "its". */
   readonly text: string
 }
 
-/** A batch overlaps a neighbour, and would fit on its other side. The neighbour counts as the false one, but either may be. */
+/**
+ * A warning that a batch overlaps a neighbour, and would fit on that neighbour's other side. The
+ * neighbour counts as the false one, but either may be.
+ */
 export interface OffsetDoubt {
   readonly kind: 'doubt'
-  /** After "a batch's" or "its". */
+  /** The description, which completes a sentence that begins with "a batch's" or "its". */
   readonly text: string
 }
 
-/** What says whether offsets and epochs of batches can be right. */
+/**
+ * The facts from a partition's directory that the offsets and epochs of batches are compared with.
+ */
 interface Surroundings {
-  /** Of the `.log` files, in order. */
+  /** The base offsets of the `.log` files, in rising order. */
   readonly bases: readonly bigint[]
-  /** Of the same files. */
+  /** The paths of the same files. */
   readonly logs: readonly string[]
-  /** Offsets at which a writer closed the log, or began a segment, in order. */
+  /**
+   * The offsets of the producer snapshots, in rising order. A writer closed the log or began a
+   * segment at each of them.
+   */
   readonly snapshots: readonly bigint[]
   readonly epochs: readonly EpochEntry[]
 }
 
 /**
- * Decides which batch of a partition has a false base offset or leader epoch, which no checksum covers: by the batches around
- * it, the names of segments and snapshots, and `leader-epoch-checkpoint`. Ask in the order of the log. Close it.
+ * Decides which batch of a partition has a false base offset or leader epoch. It goes by the
+ * surrounding batches, the names of segments and snapshots, and `leader-epoch-checkpoint`. The
+ * batches must be passed in the order of the log. Close it.
  */
 export class HeaderCheck {
   readonly #fs: FileSystem
   readonly #around: Surroundings
   readonly #later: LaterBatches
-  /** Number of the segment that was asked for last. */
+  /** The index in `bases` of the segment that was asked for last. */
   #log = 0
-  /** Of the batch before. */
+  /** The leader epoch of the previous batch. */
   #epoch: number | undefined
-  /** How many of the epochs begin at or below the end of the batch before. */
+  /**
+   * The number of the checkpoint's epochs that begin at or below the last offset of the previous
+   * batch.
+   */
   #begun = 0
 
   private constructor(fs: FileSystem, around: Surroundings) {
@@ -93,27 +118,31 @@ export class HeaderCheck {
       bases,
       logs: bases.map((base) => join(dir, logFileName(base))),
       snapshots: offsetsOfFiles(names, SNAPSHOT_SUFFIX),
-      // The neighbouring batches show a false header too, as they must in a log without this file.
+      // An unreadable checkpoint is ignored. The neighbouring batches reveal a false header too, as
+      // they must in a log without that file.
       epochs: bestEffort(() => knownEpochs(fs, dir)) ?? [],
     })
   }
 
-  /** A check for another walk over the same files, which are not listed again. */
+  /** Returns a fresh check for another walk over the same files, without listing them again. */
   anew(): HeaderCheck {
     return new HeaderCheck(this.#fs, this.#around)
   }
 
-  /** For a log without its directory. */
+  /** Returns a check for a single `.log` file, without the other files of its directory. */
   static ofLog(fs: FileSystem, path: string, segment: bigint): HeaderCheck {
     return new HeaderCheck(fs, { bases: [segment], logs: [path], snapshots: [], epochs: [] })
   }
 
-  /** The base offset of the next segment; undefined for the last one. */
+  /** Returns the base offset of the next segment; undefined for the last one. */
   baseAfter(segment: bigint): bigint | undefined {
     return firstAbove(this.#around.bases, segment)
   }
 
-  /** Undefined if nothing speaks against the offsets of a batch. A gap alone does not, because compaction and `erase` leave gaps. */
+  /**
+   * Returns the problem with the offsets of a batch; undefined if nothing speaks against them. A
+   * gap alone is no problem, because compaction and `erase` leave gaps.
+   */
   offsetProblem(
     claim: BatchClaim,
     place: BatchPlace,
@@ -123,7 +152,11 @@ export class HeaderCheck {
     return found?.kind === 'doubt' ? undefined : found
   }
 
-  /** {@link offsetProblem} for a reader that may begin or end between two batches, and so not see the other one's problem. */
+  /**
+   * Like {@link offsetProblem}, but it also returns a doubt for a batch that overlaps its false
+   * neighbour. That is for a reader that may begin or end between the two, and so not see the
+   * neighbour's problem.
+   */
   offsetProblemOrDoubt(
     claim: BatchClaim,
     place: BatchPlace,
@@ -140,7 +173,10 @@ export class HeaderCheck {
     return isInDoubt ? doubt(claim, `the batch before, which ends at ${leftOut.lastOffset}`) : found
   }
 
-  /** The offset below which a batch lies whatever it claims: where the next intact batch or the next segment begins. */
+  /**
+   * Returns the offset that a batch must lie below, whatever it claims: the start of the next
+   * intact batch, or of the next segment.
+   */
   offsetLimit({ segment, end }: BatchPlace): bigint {
     const log = this.#logOf(segment)
     if (log < 0) return MAX_INT64
@@ -172,7 +208,8 @@ export class HeaderCheck {
       return problem('not-rising', `do not follow ${first - 1n}`)
     }
     if (!isInSegment) {
-      // The cleaner of a running broker has merged the segments since they were listed.
+      // If the next segment is gone, the cleaner of a running broker has merged the two since they
+      // were listed.
       if (!this.#fs.exists(logs[log + 1] ?? '')) return undefined
       return problem('next-segment', `reach into the next segment, which begins at ${next}`)
     }
@@ -189,8 +226,9 @@ export class HeaderCheck {
   }
 
   /**
-   * Whether a batch after a gap would end where the log was closed if it began at `first`. Only the newest snapshot can name that
-   * offset, because each restart leaves an older one.
+   * Whether the last batch, which follows a gap, would end exactly where the log was closed if it
+   * began at `first`. Only the newest snapshot can name that offset, because each restart leaves an
+   * older one.
    */
   #wouldEndLog({ baseOffset, lastOffset, epoch }: BatchClaim, first: bigint): boolean {
     const { bases, snapshots } = this.#around
@@ -201,9 +239,10 @@ export class HeaderCheck {
   }
 
   /**
-   * The base offset of a batch with an {@link offsetProblem}, if one bit was flipped and its records fill the gap between the
-   * batches around it, or up to the log end that a snapshot names. With more than a bit it may be a batch from elsewhere, written
-   * to a wrong place.
+   * Returns the right base offset of a batch with an {@link offsetProblem}, or undefined if it
+   * cannot be known. It is known if a single bit was flipped, and the batch then fills the gap
+   * between its neighbours, or up to the log end that a snapshot names. If more bits differ, it may
+   * be a batch from elsewhere that was written to a wrong place.
    */
   correctOffset(batch: Batch, { segment, end }: BatchPlace, expected: bigint): bigint | undefined {
     const log = this.#logOf(segment)
@@ -219,8 +258,8 @@ export class HeaderCheck {
   }
 
   /**
-   * The right leader epoch of a batch whose offsets are right, if its header's is false; undefined if nothing speaks against
-   * the header's.
+   * Returns the right leader epoch of a batch if the one in its header is false; undefined if
+   * nothing speaks against that. The batch's offsets must be right.
    */
   correctEpoch(batch: Batch, { segment, end }: BatchPlace): number | undefined {
     if (batch.magic < MAGIC_VALUE_V2) return undefined
@@ -274,10 +313,11 @@ export function claimOf(batch: Batch): BatchClaim {
 }
 
 /**
- * Whether the batches after one show that its offsets are false: more of them can stay, or fit together without a gap, if it
- * goes. A dropped batch explains a gap of its own length.
+ * Whether the later batches show that a batch's offsets are false. It scores the best rising
+ * sequence of batches with and without this one: first by how many batches stay, and then by how
+ * many fit together without a gap. A dropped batch explains a gap of its own length.
  *
- * @param expected the offset after the batch before
+ * @param expected the offset after the previous batch
  */
 function offsetsContradict(
   batch: BatchClaim,
@@ -287,7 +327,7 @@ function offsetsContradict(
   const before = { baseOffset: expected - 1n, lastOffset: expected - 1n, epoch: undefined }
   const all = [before, batch, ...later]
   const lengths = all.map(lengthOf)
-  // A batch that stays counts more than all the places at which two fit together.
+  // A batch that stays scores more than all exact fits together.
   const kept = all.length + 1
   const values: number[] = []
   const best = (from: number, first: number): number => {
@@ -308,12 +348,12 @@ function offsetsContradict(
 }
 
 /**
- * The right leader epoch of a batch if its header's is false; undefined if nothing speaks against the header's. Epochs never
- * decrease along a log.
+ * Returns the right leader epoch of a batch if the one in its header is false; undefined if nothing
+ * speaks against that. Epochs never decrease along a log.
  *
- * @param before the epoch of the batch before; undefined for the first
- * @param known what `leader-epoch-checkpoint` lists. A broker adds an epoch there before it
- *   writes a batch with it.
+ * @param before the epoch of the previous batch; undefined for the first
+ * @param known the entries of `leader-epoch-checkpoint`. A broker adds an epoch there before it
+ * writes a batch with it.
  */
 function rightEpoch(
   { baseOffset, epoch }: BatchClaim,
@@ -347,12 +387,16 @@ function rightEpoch(
   return right === epoch ? undefined : right
 }
 
+/** Returns the epoch whose checkpoint entry begins exactly at `offset`, if any. */
 function epochBegunAt(epochs: readonly EpochEntry[], offset: bigint): number | undefined {
   const entry = epochs[countWhile(epochs.length, (n) => (epochs[n]?.startOffset ?? 0n) < offset)]
   return entry?.startOffset === offset ? entry.epoch : undefined
 }
 
-/** How many of the epochs, at most, are at least `from` and do not decrease. */
+/**
+ * Returns the length of the longest subsequence of `epochs` that is at least `from` and never
+ * decreases.
+ */
 function mostRising(epochs: readonly number[], from: number): number {
   const lengths: number[] = []
   for (const [at, epoch] of epochs.entries()) {

@@ -1,3 +1,8 @@
+/**
+ * Rebuilds in memory a batch whose size or base offset is damaged, for the readers that skip
+ * damage. No checksum covers these two fields, so the checksum can still prove the rest of the
+ * batch.
+ */
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -12,27 +17,33 @@ import {
 } from '../../records/layout.ts'
 import { hasRightCrc, type OpenFile } from '../../storage/index.ts'
 
-/** A batch whose header was false in a field that no checksum covers, and has the only value that fits. */
+/**
+ * A batch in which one false header field was replaced by the only value that fits. `before` and
+ * `after` are the stored and the corrected value.
+ */
 export interface CorrectedBatch {
   readonly batch: Batch
   readonly field: 'baseOffset' | 'batchLength'
   readonly before: bigint
   readonly after: bigint
-  /** Byte position after it. */
+  /** The byte position after the batch. */
   readonly end: number
 }
 
 /**
- * The batch that a damaged range is but for its size; undefined if it is none.
+ * Returns the batch that a damaged range contains if only its size field is false; undefined if the
+ * checksum does not match the range.
  *
- * @param range where no batch was found, and the end of the log
+ * @param range the byte positions of the range in which no batch was found, and of the end of the
+ * file
  */
 export function withRightSize(
   file: OpenFile,
   range: { readonly position: number; readonly end: number; readonly logEnd: number },
 ): CorrectedBatch | undefined {
   const { position, logEnd } = range
-  // So few bytes are no batch: the size may have been too small by them.
+  // A rest that is too short to be a batch is added to the range, because the false size may have
+  // been too small by just those bytes.
   const end = logEnd - range.end <= HEADER_SIZE_UP_TO_MAGIC ? logEnd : range.end
   if (end - position < RECORD_BATCH_OVERHEAD) return undefined
   const header = zeroedBuffer(RECORD_BATCH_OVERHEAD)
@@ -48,7 +59,11 @@ export function withRightSize(
   return { batch, field: 'batchLength', before, after: BigInt(size), end }
 }
 
-/** @param batch with all its bytes @param end byte position after it */
+/**
+ * Returns a copy of a batch with the base offset `after`.
+ * @param batch the batch with all its bytes
+ * @param end the byte position after the batch
+ */
 export function withOffset(batch: Batch, after: bigint, end: number): CorrectedBatch {
   const bytes = Buffer.from(batch.buffer)
   bytes.writeBigInt64BE(after, OFFSET_POSITION)

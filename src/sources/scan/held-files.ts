@@ -1,3 +1,23 @@
+/**
+ * Pinned files, which let a command read a consistent log while a broker is running.
+ *
+ * To pin a file is to open it before it is needed, and to keep the descriptor. Retention,
+ * compaction and the deletion of a topic all delete or replace files, and an open descriptor still
+ * reads the old content. A read that does not follow the log therefore pins the files of its range
+ * when it begins, and every later `open` of such a path gets the pinned file.
+ *
+ * A pin has these limits:
+ *
+ * - It does not protect against a truncation, which changes a file in place.
+ * - The disk space of a deleted file is freed only when its pin is released, so a read that follows
+ *   the log pins nothing.
+ * - Pins take at most a quarter of the process's file descriptors, and all are released if another
+ *   file cannot be opened for lack of one.
+ * - Nothing is pinned on Windows, in buckets or in archives.
+ *
+ * Pinning is therefore only a best effort. sources/scan/partition-listing.ts chooses the files to
+ * pin, and notices when an unpinned file has changed.
+ */
 import { resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import type { ByteRange } from '../../base/platform/file-holes.ts'
@@ -16,38 +36,47 @@ import {
 
 interface Held {
   readonly file: OpenFile
-  /** As it was when the file was opened. */
+  /** The status of the file when it was opened. */
   readonly stat: FileStat
-  /** The hold itself is one of them. */
+  /**
+   * The number of users of the descriptor: the pin itself, and each reader that has the file open.
+   */
   userCount: number
 }
 
-/** All that hold a file in this thread. */
+/** All instances that have pinned files in this thread. */
 const HOLDING = new Set<HeldFiles>()
 let heldCount = 0
 let maxHeldCount: number | undefined
 
-/** How many more files can be held. A writer in the same process takes up to half of the descriptors, and the program needs some. */
+/**
+ * Returns how many more files can be pinned. The limit is a quarter of the descriptors, because a
+ * writer in the same process takes up to half, and the application needs some.
+ */
 export function roomForFiles(): number {
   return (maxHeldCount ??= Math.floor(openFileLimit() / 4)) - heldCount
 }
 
 /**
- * Keeps files open, so that a reader still has them after a broker has deleted or replaced them. A truncation changes a file in place,
- * and shows through. The readers of a file that is not held get whatever is on the disk.
+ * A file system that serves pinned files from their open descriptors, even after a broker has
+ * deleted or replaced them. Any other path is forwarded to the disk.
  */
 export class HeldFiles extends ForwardingFileSystem {
-  /** By the absolute path. */
+  /** The pinned files, by absolute path. */
   readonly #held = new Map<string, Held>()
 
-  /** The files of buckets and archives never change. On Windows, an open file would make the broker fail. */
+  /**
+   * Whether files are pinned at all. The files of buckets and archives never change. On Windows, an
+   * open file would make the broker's renames fail.
+   */
   get canHold(): boolean {
     return !hasMounts(this) && renamesOpenFiles()
   }
 
   /**
-   * Holds files until {@link release}, and passes over those that cannot be read.
-   * @param paths the most important ones first; they are opened last
+   * Pins files until {@link release}, and skips those that cannot be read.
+   * @param paths the files, with the most important ones first. Those are preferred if there is no
+   * room for all, and are opened last.
    * @returns false if there is no room for all
    */
   hold(paths: readonly string[]): boolean {
@@ -65,7 +94,7 @@ export class HeldFiles extends ForwardingFileSystem {
     return taken.length === wanted.size
   }
 
-  /** A file that a reader has open stays open until that reader closes it. */
+  /** Releases all pins. A file that a reader has open stays open until that reader closes it. */
   release(): void {
     HOLDING.delete(this)
     heldCount -= this.#held.size
@@ -95,7 +124,7 @@ export class HeldFiles extends ForwardingFileSystem {
     return readWhole(new HeldFile(held, path), path, maxBytes)
   }
 
-  /** The status that a file had when it was held; undefined if it is not held. */
+  /** Returns the status that a file had when it was pinned; undefined if it is not pinned. */
   heldStat(path: string): FileStat | undefined {
     return this.#find(path)?.stat
   }
@@ -115,7 +144,11 @@ export class HeldFiles extends ForwardingFileSystem {
   }
 }
 
-/** A file that has to be read goes before all that are held, as in a merge of nearly as many partitions as there are descriptors. */
+/**
+ * Runs `open`, and releases all pins of this thread if no descriptor is left for it. A file that
+ * has to be read matters more than any pin, as in a merge of nearly as many partitions as there are
+ * descriptors.
+ */
 function withDescriptor<T>(open: () => T): T {
   try {
     return open()
@@ -130,7 +163,10 @@ function leave(held: Held): void {
   if (--held.userCount === 0) held.file.close()
 }
 
-/** One reader's share of a held file. */
+/**
+ * One reader's handle on a pinned file. Closing it closes the descriptor only if the pin and all
+ * other handles are gone.
+ */
 class HeldFile extends ForwardingFile {
   readonly hold: NonNullable<OpenFile['hold']>
   readonly #path: string

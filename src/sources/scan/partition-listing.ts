@@ -1,3 +1,10 @@
+/**
+ * Gives a reader a consistent view of a partition directory that a broker may be changing. A
+ * listing is the directory's file names at one moment, with the size and inode of each file when it
+ * was first looked at. Its files can also be pinned, which keeps them open
+ * (sources/scan/held-files.ts). If the listing becomes outdated, sources/locate/live-partition.ts
+ * makes a new one and repeats the work. In this file, a log is a `.log` file.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
@@ -22,35 +29,41 @@ import {
 import { ifIntact } from '../../base/machine-failure.ts'
 import { HeldFiles } from './held-files.ts'
 
-/** The files that make up the log. A broker removes its other files, and replaces its checkpoints, without changing any record. */
+/**
+ * Matches the files that make up the segments. A broker removes the directory's other files, and
+ * replaces its checkpoints, without changing any record.
+ */
 const OF_LOG = /^\d+\.(?:log|index|timeindex|txnindex|snapshot)(?:\.swap)?$/
 const OF_BATCHES = /\.log(?:\.swap)?$/
 const OF_CLEANER = /\.(?:cleaned|swap|deleted)$/
 const OF_PARTITION = [PARTITION_METADATA_NAME, LEADER_EPOCH_CHECKPOINT_NAME, OWN_CHECKPOINT_NAME]
-/** A system call returns at least so many names at once. */
+/** The number of names that one system call returns at least. */
 const NAMES_PER_CALL = 400
 const MAX_LISTINGS = 5
 
-/** A file as it was when a reader first looked at it. */
+/** The status of a file when a reader first looked at it. */
 type Seen = Pick<FileStat, 'size' | 'inode'> & { readonly mtimeMs?: number }
 
 /** The segments that a read needs. By default they begin with the first, and end with the last. */
 export interface SegmentRange {
-  /** These offsets lie in the first and in the last of them. */
+  /** An offset in the first needed segment. `to` is an offset in the last one. */
   readonly from?: bigint | undefined
   readonly to?: bigint | undefined
-  /** The read takes at most so many records. */
+  /** The maximum number of records that the read takes. */
   readonly maxRecords?: number | undefined
 }
 
+/** The offsets of a partition in the checkpoints of its log directory. */
 export type StoredOffsets = Pick<RootState, 'logStartOffset' | 'highWatermark'>
 
 /**
- * A partition directory that is listed once, so that all parts of a reader see the same segments. It is the file system through
- * which they read, and so it is the one place that notices when a broker has deleted, replaced or truncated a file since.
+ * A partition directory that is listed once, so that all parts of a reader see the same segments.
+ * It is the file system through which they read, and so it is the one place that notices when a
+ * broker has deleted, replaced or truncated a file since.
  *
- * Such a file gives a StorageIoError, or seems to be absent. Nothing that was concluded counts once {@link isOutdated} is true.
- * A file that is held ({@link hold}) can only be truncated.
+ * Such a file gives a StorageIoError, or seems to be absent. Once {@link isOutdated} is true,
+ * nothing that was concluded from the listing is valid. A file that is pinned ({@link pin}) can
+ * change only by a truncation.
  */
 export class PartitionListing extends ForwardingFileSystem {
   readonly dir: string
@@ -59,21 +72,27 @@ export class PartitionListing extends ForwardingFileSystem {
   readonly logNames: readonly string[]
   /** The file system that shows the directory as it is now. */
   readonly current: FileSystem
-  /** What the checkpoints said when the files were first held. Retention raises the log start, and a deleted topic has none. */
+  /**
+   * The offsets in the checkpoints when the files were first pinned; undefined while none are. They
+   * are kept because retention raises the log start, and a deleted topic has no entries.
+   */
   heldOffsets: StoredOffsets | undefined
   readonly #held: HeldFiles
   readonly #holders = new Set<object>()
-  /** By the name of a log: see {@link needOnly}. */
+  /** The number of bytes that readers need of each log, by its name; see {@link needOnly}. */
   readonly #neededBytes = new Map<string, number>()
   readonly #listed: ReadonlySet<string>
   readonly #seen = new Map<string, Seen>()
   /** The whole status of each log that {@link seeLogs} has looked at. */
   readonly #seenLogs = new Map<string, FileStat | undefined>()
-  /** Readers name the directory as the user did, or by its absolute path. */
+  /**
+   * The paths that are known to mean this directory. Readers name it as the user did, or by its
+   * absolute path.
+   */
   readonly #spellings = new Set<string>()
   #isOutdated = false
 
-  /** Throws StorageIoError. */
+  /** Lists the directory. Throws StorageIoError. */
   constructor(fs: FileSystem, dir: string) {
     const held = new HeldFiles(unlisted(fs))
     super(held)
@@ -86,12 +105,12 @@ export class PartitionListing extends ForwardingFileSystem {
     this.#listed = new Set(this.names)
   }
 
-  /** The file system itself if it is a listing of the directory; otherwise the directory is listed. */
+  /** Returns `fs` itself if it is a listing of the directory, and otherwise a new listing. */
   static of(fs: FileSystem, dir: string): PartitionListing {
     return fs instanceof PartitionListing && fs.#isOwn(dir) ? fs : new PartitionListing(fs, dir)
   }
 
-  /** The same files, whose changes do not outdate the listing. */
+  /** The same files, as a file system through which a change does not outdate the listing. */
   get unwatched(): FileSystem {
     return this.#held
   }
@@ -101,8 +120,9 @@ export class PartitionListing extends ForwardingFileSystem {
   }
 
   /**
-   * Looks at all logs, because one that is replaced or truncated before a reader gets there is noticed only if it was seen. They
-   * belong together only if the directory still has the same ones afterwards.
+   * Records the status of all logs, because a log that is replaced or truncated before a reader
+   * gets there is noticed only if it was seen before. The listing is outdated if the directory has
+   * other logs afterwards, because the statuses may then not belong together.
    */
   seeLogs(): void {
     const unseen = this.logNames.filter((name) => !this.#seen.has(name))
@@ -113,8 +133,9 @@ export class PartitionListing extends ForwardingFileSystem {
   }
 
   /**
-   * The names of the files that the read of some segments needs, with the logs first. A batch is judged by its neighbours, so the
-   * segments next to them count too. So does the last one, which has the log end.
+   * Returns the names of the files that a read of some segments needs, with the logs first. A batch
+   * is checked against its neighbours, so the adjacent segments are included. So is the last one,
+   * which has the log end.
    */
   filesOf({ from = 0n, to = MAX_INT64, maxRecords = Infinity }: SegmentRange): string[] {
     const logs = this.logNames
@@ -126,7 +147,8 @@ export class PartitionListing extends ForwardingFileSystem {
     const stemAt = (index: number): string =>
       logs[index]?.split('.', 1)[0] ?? logFileName(MAX_INT64)
     const first = indexOf(from)
-    // Nearly every segment has a record.
+    // Nearly every segment has a record, so a read of `maxRecords` records needs no more segments
+    // than that.
     const last = Math.min(indexOf(to), first + maxRecords - 1)
     const [low, high, active] = [Math.max(first - 1, 0), last + 2, logs.length - 1].map(stemAt) as [
       string,
@@ -144,8 +166,9 @@ export class PartitionListing extends ForwardingFileSystem {
   }
 
   /**
-   * Keeps files as they are until each holder has called {@link release}. The listing is outdated afterwards if one has changed
-   * already. The logs are opened last, so an index belongs to its log if that is still the one that was seen.
+   * Pins files until each owner has called {@link release}. The listing becomes outdated if one of
+   * them has already changed. The logs are opened last, so an index belongs to its log if that is
+   * still the file that was seen.
    * @returns false if there is no room for all
    */
   hold(holder: object, names: readonly string[]): boolean {
@@ -169,28 +192,34 @@ export class PartitionListing extends ForwardingFileSystem {
     this.heldOffsets = undefined
   }
 
-  /** Lets a log change beyond its first bytes, as one does whose preallocated space is trimmed. */
+  /**
+   * Declares that only the first `bytes` of a log are needed, so that it may change beyond them, as
+   * it does when its preallocated space is trimmed.
+   */
   needOnly(name: string, bytes: number): void {
     this.#neededBytes.set(name, Math.min(bytes, this.#neededBytes.get(name) ?? bytes))
   }
 
-  /** A reader has found that a listed file is gone, is another one, or has become shorter. */
+  /** Whether a reader has found that a listed file is gone, was replaced, or has become shorter. */
   get isOutdated(): boolean {
     return this.#isOutdated
   }
 
-  /** A reader has found a change in another way. */
+  /** Marks the listing as outdated, for a reader that has found a change in another way. */
   outdate(): void {
     this.#isOutdated = true
   }
 
-  /** Whether anything differs from what the readers have seen, even by an append. It lists the directory again. */
+  /**
+   * Whether anything differs from what the readers have seen, even by an append. It lists the
+   * directory again.
+   */
   hasChanged(): boolean {
     if (this.hasChangedAmong([...this.#seen.keys()])) return true
     return !areSame(ifIntact(() => namesIn(this.current, this.dir)) ?? [], this.names)
   }
 
-  /** {@link hasChanged} for some files only. */
+  /** Like {@link hasChanged}, for some files only. */
   hasChangedAmong(names: readonly string[]): boolean {
     return (
       this.#isOutdated ||
@@ -212,7 +241,9 @@ export class PartitionListing extends ForwardingFileSystem {
     return now === undefined || isReplaced(seen, now) || !this.#mayBecome(name, seen.size, now.size)
   }
 
-  /** {@link hasLostBytes} for the segments with offsets of a range, which excludes its end. */
+  /**
+   * Like {@link hasLostBytes}, for the segments with offsets from `from` up to but excluding `to`.
+   */
   hasLostOffsets(from: bigint, to = MAX_INT64): boolean {
     const names = this.logNames
     const baseAt = (at: number): bigint => offsetOfFileName(names[at] ?? '') ?? MAX_INT64
@@ -239,7 +270,8 @@ export class PartitionListing extends ForwardingFileSystem {
   override stat(path: string): FileStat | undefined {
     const name = this.#nameOf(path)
     if (name === undefined) return this.below.stat(path)
-    // A broker may remove the segments outside a held range, which matters only to a reader that opens them.
+    // The recorded status is returned for a segment outside the pinned range. A broker may remove
+    // such a segment, which matters only to a reader that opens it.
     const isOutside = this.#holders.size > 0 && this.#held.heldStat(path) === undefined
     const seen = isOutside && name !== this.logNames.at(-1) ? this.#seenLogs.get(name) : undefined
     if (seen !== undefined) return seen
@@ -285,13 +317,16 @@ export class PartitionListing extends ForwardingFileSystem {
     return isOwn
   }
 
-  /** Undefined for a file that was not listed. */
+  /** Returns the name of a listed file; undefined for a path that is not in the listing. */
   #nameOf(path: string): string | undefined {
     const name = basename(path)
     return this.#listed.has(name) && this.#isOwn(dirname(path)) ? name : undefined
   }
 
-  /** Remembers the first look at a file. */
+  /**
+   * Whether a file is still the one that was first seen, with a permitted size. The first call for
+   * a name only records its status.
+   */
   #isAsSeen(name: string, now: Seen): boolean {
     const seen = this.#seen.get(name)
     if (seen === undefined) this.#seen.set(name, now)
@@ -302,7 +337,10 @@ export class PartitionListing extends ForwardingFileSystem {
     )
   }
 
-  /** Only the last log grows. An earlier one that does was truncated first. */
+  /**
+   * Whether a file may change from `size` to `now` bytes without losing what was read. Only the
+   * last log grows. An earlier one that does was truncated first.
+   */
   #mayBecome(name: string, size: number, now: number): boolean {
     const neededBytes = this.#neededBytes.get(name)
     if (neededBytes !== undefined) return now >= neededBytes
@@ -327,17 +365,26 @@ export class PartitionListing extends ForwardingFileSystem {
   }
 }
 
-/** The file system below a listing, and any other itself. */
+/**
+ * Returns the file system below a listing, which shows the directory as it is now. Any other file
+ * system is returned as it is.
+ */
 export function unlisted(fs: FileSystem): FileSystem {
   return fs instanceof PartitionListing ? fs.current : fs
 }
 
-/** The names of files with batches. During a swap, a `.log.swap` file may be the only one of its segment. */
+/**
+ * Returns the names of the files that contain batches. During the cleaner's swap, a `.log.swap`
+ * file may be the only one of its segment.
+ */
 export function logNamesIn(names: readonly string[]): readonly string[] {
   return names.filter((name) => OF_BATCHES.test(name) && offsetOfFileName(name) !== undefined)
 }
 
-/** A long listing takes several system calls, and can miss a file that the cleaner renames between two of them. */
+/**
+ * Lists a directory, repeatedly if the cleaner is at work in a large one. A long listing takes
+ * several system calls, and can miss a file that is renamed between two of them.
+ */
 function namesIn(fs: FileSystem, dir: string): readonly string[] {
   let names = fs.list(dir)
   for (let count = 1; count < MAX_LISTINGS; count++) {
@@ -356,13 +403,16 @@ function isReplaced(seen: Seen, now: Seen): boolean {
   return seen.inode !== undefined && now.inode !== undefined && seen.inode !== now.inode
 }
 
-/** A listed file that notices when it is cut while it is open. */
+/** An open file of a listing, which notices when it is truncated. */
 class ListedFile extends ForwardingFile {
   readonly hold: NonNullable<OpenFile['hold']>
   readonly #size: number
   readonly #checkSize: ((size: number) => void) | undefined
 
-  /** @param checkSize throws for a size that the file cannot have; undefined for an index, which reads as before: a broker trims only its unused zeros */
+  /**
+   * @param checkSize throws for a size that the file must not have. It is undefined for an index,
+   * whose missing end reads as zeros, because a broker trims only unused zeros.
+   */
   constructor(file: OpenFile, size: number, checkSize: ((size: number) => void) | undefined) {
     super(file)
     this.hold = () => file.hold?.() ?? (() => undefined)

@@ -1,3 +1,9 @@
+/**
+ * The lowest layer of reading a partition directory: it yields every batch in offset order, and
+ * reports damage as events instead of throwing. It runs a `LogWalk` on each segment, which checks
+ * sizes and checksums, and adds the check of offsets (sources/scan/header-check.ts). `read`,
+ * `export` and `diff` are built on it.
+ */
 import { join } from 'node:path'
 import { countUpTo } from '../../base/collections/count-while.ts'
 import { CorruptBatchError, NotAPartitionError, StorageIoError } from '../../base/errors.ts'
@@ -42,96 +48,140 @@ import {
 import { highest } from '../../base/collections/highest.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** What a walk finds. A batch is valid until the walk continues. */
+/** An event of a walk. A batch is valid until the walk continues. */
 export type WalkEvent =
   | {
       readonly kind: 'batch'
       readonly batch: Batch
-      /** Its offsets, which are read only once because bigints are costly. */
+      /**
+       * The batch's offsets as its header states them. They are read only once, because bigints are
+       * costly.
+       */
       readonly claim: BatchClaim
-      /** Name of the `.log` file. */
+      /** The name of the `.log` file. */
       readonly segment: string
       readonly position: number
     }
-  /** No intact batch is here. The next event is `skipped`, `corrected` or `doubted`. */
+  /**
+   * A report that no intact batch is here. The next event is `skipped`, `corrected` or `doubted`.
+   */
   | { readonly kind: 'damage'; readonly error: CorruptBatchError }
-  /** The bytes that the walk passed after damage. */
+  /** The bytes that the walk has skipped because of damage. */
   | {
       readonly kind: 'skipped'
       readonly file: string
       readonly position: number
       readonly bytes: number
-      /** How many records in them can be read all the same: see {@link unprovenBatches}. */
+      /**
+       * Counts the records in these bytes that can still be decoded; see {@link unprovenBatches}.
+       */
       readonly unproven?: () => number
-      /** The one batch that they are, if its size can be believed. */
+      /** Returns the damaged batch, if the bytes are one batch whose size can be trusted. */
       readonly batch?: () => Batch | undefined
     }
-  /** The batch that follows has the only value that fits in the place of a damaged one. */
+  /**
+   * A report that a damaged header field was replaced by the only value that fits. The corrected
+   * batch follows.
+   */
   | {
       readonly kind: 'corrected'
       readonly file: string
       readonly position: number
       readonly correction: CorrectedBatch
     }
-  /** The batch is taken as it is, although its offsets may be the false ones: see {@link PartitionWalkOptions.doubtsBelow}. */
+  /**
+   * A report that the following batch is delivered as it is, although its offsets may be false; see
+   * {@link PartitionWalkOptions.doubtsBelow}.
+   */
   | {
       readonly kind: 'doubted'
       readonly file: string
       readonly position: number
       readonly batch: Batch
     }
-  /** The walk has reached the position of {@link PartitionWalk.stopAt}. */
+  /**
+   * A signal that the walk has reached the position that was given to {@link PartitionWalk.stopAt}.
+   */
   | { readonly kind: 'stop' }
-  /** The offsets between the last batch of a segment and the next segment, with {@link PartitionWalkOptions.reportsGaps}. */
+  /**
+   * The missing offsets between the last batch of a segment and the next segment, with
+   * {@link PartitionWalkOptions.reportsGaps}. `to` is exclusive.
+   */
   | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint }
-  /** The last segment ends inside a batch, or in zeros: what a writer leaves that died, or is still writing. */
+  /**
+   * A torn tail: the last segment ends inside a batch, or in zeros. A writer leaves that if it has
+   * died, or is still writing.
+   */
   | { readonly kind: 'tail'; readonly error: CorruptBatchError }
 
 export interface PartitionWalkOptions {
   /**
-   * `whole`: batches come with all their bytes, after their checksums and offsets were checked. `headers`: only headers are
-   * read, and believed.
+   * With `whole`, batches come with all their bytes, after their checksums and offsets were
+   * checked. With `headers`, only the headers are read, and they are not checked.
    */
   readonly read: 'whole' | 'headers'
   /** See {@link LogWalkOptions}. */
   readonly readAheadBytes?: number | undefined
-  /** Batches that end below it are passed over unseen. */
+  /** The first wanted offset. Batches that end below it are skipped without an event. */
   readonly startOffset: bigint
-  /** Asked for each segment: an offset from which on it is walked, if that is above `startOffset`. `MAX_INT64` leaves it out. */
+  /**
+   * Returns for each segment the offset from which it is walked, which counts if it is above
+   * `startOffset`. `MAX_INT64` skips the segment.
+   */
   readonly startIn?: ((segment: LogSegment) => bigint) | undefined
-  /** If no batch seems to hold `startOffset`, check all since the index entry before it. By default only the last of them is checked. */
+  /**
+   * Whether all batches since the preceding index entry are checked if no batch seems to contain
+   * `startOffset`. By default only the last of them is.
+   */
   readonly doubtsGaps?: boolean
   /**
-   * If either of two batches that overlap may be the false one, both are damage, as far as they may hold offsets below this one.
-   * By default only the one that is left out is, which is enough for a walk over the whole log.
+   * If two batches overlap and either may be the false one, both are reported as damage, as far as
+   * they may have offsets below this one. By default only the skipped one is, which is enough for a
+   * walk over the whole log.
    */
   readonly doubtsBelow?: bigint | undefined
-  /** Whether the caller knows that the offsets of a batch are false. @param expected the offset after the batch before */
+  /**
+   * Returns whether the caller knows that the offsets of a batch are false.
+   * @param expected the offset after the previous batch
+   */
   readonly isMisplaced?:
     | ((claim: BatchClaim, place: BatchPlace, expected: bigint) => boolean)
     | undefined
   /** The base offsets of all segments, from a caller that makes many walks. By default the directory is listed. */
   readonly bases?: readonly bigint[] | undefined
-  /** From such a caller too. The walk only takes what this check has read of the directory. */
+  /** A header check from such a caller. The walk only reuses what it has read of the directory. */
   readonly headers?: HeaderCheck | undefined
-  /** Segment to begin in, by its base offset; the one that holds `startOffset` by default. */
+  /**
+   * The base offset of the segment to begin in. By default the walk begins in the segment that
+   * contains `startOffset`.
+   */
   readonly fromSegment?: bigint | undefined
-  /** Segments from this base offset on are left out. */
+  /** The base offset from which segments are left out. */
   readonly toSegment?: bigint | undefined
-  /** Sees each batch that is delivered, and the offset after it. A large batch has only its header yet. */
+  /**
+   * Called with each batch that is delivered, its position, and the offset after it. Of a large
+   * batch, only the header has been read by then.
+   */
   readonly onBatch?: ((batch: Batch, at: LogPosition, nextOffset: number) => void) | undefined
   /**
-   * After damage return the batch if only its size or its base offset was false, and one value fits. The log must not be followed.
+   * Whether a damaged batch is delivered if only its size or its base offset was false, and exactly
+   * one value fits. The log must not be followed.
    */
   readonly corrects?: boolean | undefined
   readonly reportsGaps?: boolean | undefined
-  /** The walk may be resumed after its end, and then sees what was appended to its last segment. */
+  /**
+   * Whether the walk may be resumed after its end, and then sees what was appended to its last
+   * segment.
+   */
   readonly follow?: boolean
 }
 
 const SIZE_BYTES = 4
 
-/** What segments that are only read need of a partition directory. */
+/**
+ * Returns the context for reading the segments of a partition directory. It shows the `.swap` files
+ * of a finished compaction under their final names.
+ */
 export function readOnlyContext(fs: FileSystem, dir: string): SegmentContext {
   return readingContext(SwapView.over(fs, dir), dir)
 }
@@ -146,7 +196,7 @@ export class PartitionWalk {
   readonly #options: PartitionWalkOptions
   readonly #bases: readonly bigint[]
   #index = 0
-  /** Batches of the current segment that end below it are passed over. */
+  /** The first wanted offset in the current segment. Batches that end below it are skipped. */
   #startOffset = 0n
   #segment: LogSegment | undefined
   #log: LogWalk | undefined
@@ -155,24 +205,41 @@ export class PartitionWalk {
   #name = ''
   #file = ''
   #check: HeaderCheck | undefined
-  /** Byte position of the next batch in the current segment. */
+  /** The byte position of the next batch in the current segment. */
   #position = 0
-  /** The smallest offset that a batch after the last one can have. */
+  /** The smallest offset that the next batch can have. */
   #minOffset = 0n
-  /** Byte position up to which the batches of the current segment are known to end at `#minOffset`. */
+  /**
+   * The byte position at which the batch ends that has set `#minOffset`. If `#position` differs,
+   * damaged or unread bytes lie in between.
+   */
   #knownTo = 0
-  /** Where {@link unread} returns to. */
+  /** The state before the last delivered batch, to which {@link unread} returns. */
   #last: { readonly position: number; readonly minOffset: bigint } | undefined
-  /** The last batch of the current segment that was left out for its offsets, and the byte position after it. */
+  /**
+   * The last batch of the current segment that was rejected for its offsets, and the byte position
+   * after it.
+   */
   #leftOut: { readonly claim: BatchClaim; readonly end: number } | undefined
-  /** Byte position of the last batch of the current segment that was reported as `doubted`. */
+  /**
+   * The byte position of the last batch of the current segment that was reported as `doubted`, or
+   * -1.
+   */
   #doubtedAt = -1
-  /** What follows the damage that was returned last, in order. */
+  /**
+   * The events that are delivered before the walk continues, such as those that describe the last
+   * damage.
+   */
   #waiting: WalkEvent[] = []
-  /** The zeros that the file ended with when it was last checked. */
+  /**
+   * The file size and the `tail` event from the last time that the file was found to end in zeros.
+   */
   #zeros: { readonly end: number; readonly event: WalkEvent } | undefined
   #stop: LogPosition | undefined
-  /** Where that is in the current segment. */
+  /**
+   * The byte position of `#stop` in the current segment; Infinity if it lies in a later one, or
+   * there is none.
+   */
   #stopPosition = Infinity
 
   /** Throws NotAPartitionError for a directory without segments. */
@@ -197,6 +264,7 @@ export class PartitionWalk {
     return this.#index === this.#bases.length - 1
   }
 
+  /** Whether segments may be read over a network, where each read is a request. */
   get #takesRequests(): boolean {
     const origin = originOf(this.#context.fs, this.#context.dir)
     return origin.isOverNetwork || origin.remotePart !== undefined
@@ -255,7 +323,9 @@ export class PartitionWalk {
     }))
   }
 
-  /** What comes next; undefined at the end, after which `follow` allows asking again later. */
+  /**
+   * Returns the next event, or undefined at the end. With `follow`, it may be called again later.
+   */
   next(): WalkEvent | undefined {
     for (;;) {
       if (this.#waiting.length > 0) return this.#waiting.shift()
@@ -288,8 +358,9 @@ export class PartitionWalk {
   }
 
   /**
-   * After a batch: passes the following ones that were read already, as long as `take` returns true and nothing has to be judged.
-   * Each is intact, begins at the offset after the one before, and ends below `endOffset` and the next segment.
+   * The fast path after a batch: passes the following batches that are already in memory to `take`,
+   * without events, for as long as that returns true and nothing has to be judged. Each is intact,
+   * begins at the offset after the one before, and ends below `endOffset` and the next segment.
    */
   passBuffered(endOffset: number, take: (batch: RecordBatch) => boolean): void {
     const log = this.#log
@@ -315,7 +386,10 @@ export class PartitionWalk {
     this.#raiseMinOffset(BigInt(expected - 1))
   }
 
-  /** The events up to the end of the log, of which a tail is the last. Leaving the loop closes the walk. */
+  /**
+   * Yields the events up to the end of the log, or up to and including a `tail`. Leaving the loop
+   * closes the walk.
+   */
   *[Symbol.iterator](): Generator<WalkEvent, void, void> {
     try {
       for (let event = this.next(); event !== undefined; event = this.next()) {
@@ -335,8 +409,9 @@ export class PartitionWalk {
   }
 
   /**
-   * Skips a range that begins here, and returns the header of its last batch. Undefined if this
-   * walk might find more in it.
+   * Skips a range that begins here and that another walk has read, such as a worker thread's.
+   * Returns the header of its last batch, or undefined without skipping if this walk might find
+   * something else in it.
    */
   skip(range: WalkedRange): Batch | undefined {
     const { files, last, nextOffset } = range
@@ -356,7 +431,10 @@ export class PartitionWalk {
     return header
   }
 
-  /** A walk that has begun at the next batch could not compare it with the one before. */
+  /**
+   * Whether the next batch's offsets fit those before it. The other walk has begun at that batch,
+   * and so could not check this.
+   */
   #isNextInOrder(file: OpenFile): boolean {
     const batchPosition = this.#position
     if (batchPosition === 0) return true
@@ -365,7 +443,10 @@ export class PartitionWalk {
     return this.#offsetProblem(claimOf(header), { batchPosition, position }) === undefined
   }
 
-  /** Continues at a later batch. @param nextOffset the offset after the batch before it */
+  /**
+   * Continues at a later batch.
+   * @param nextOffset the offset after the batch before that one
+   */
   moveTo({ segment, position }: LogPosition, nextOffset: bigint): void {
     if (segment !== this.#base) {
       this.#closeSegment()
@@ -376,7 +457,9 @@ export class PartitionWalk {
     this.#raiseMinOffset(nextOffset - 1n)
   }
 
-  /** The event for a batch; undefined if it ends below the start. */
+  /**
+   * Returns the event for the batch that `log` has just read; undefined if it ends below the start.
+   */
   #batch(log: LogWalk): WalkEvent | undefined {
     const { batch, batchPosition: position } = log
     this.#position = log.position
@@ -425,14 +508,17 @@ export class PartitionWalk {
         this.#damage(error, { position, end }, batch, batch.isControl ? 0 : batch.count)
       )
     }
-    // The walk returns to the batch, so that it does not count as passed before it is delivered.
+    // The walk seeks back to the batch, so that it does not count as passed before it is delivered.
     log.seek(position)
     this.#position = this.#doubtedAt = position
     this.#waiting = [{ kind: 'doubted', file: this.#file, position, batch }]
     return { kind: 'damage', error }
   }
 
-  /** @param count of records, if it is known */
+  /**
+   * Returns the event for a damaged range, and queues its `skipped` event.
+   * @param count the number of records in the range, if it is known
+   */
   #damage(
     error: CorruptBatchError,
     range: DamagedRange,
@@ -483,7 +569,10 @@ export class PartitionWalk {
     return { kind: 'damage', error }
   }
 
-  /** The walk stays before the tail: by the next call the file may have grown. */
+  /**
+   * Returns the event for a torn tail. The walk stays before it, because the file may have grown by
+   * the next call.
+   */
   #tail({ position, end, next, problem }: UnreadableRange): WalkEvent {
     this.#closeLog()
     this.#position = position
@@ -492,7 +581,10 @@ export class PartitionWalk {
     return event
   }
 
-  /** The tail of zeros found last, if nothing has begun to overwrite it: a preallocated file is not read again and again. */
+  /**
+   * Returns the last `tail` event again if the file still ends in the same zeros, so that a
+   * preallocated file is not read again and again.
+   */
   #knownZeros(): WalkEvent | undefined {
     const zeros = this.#zeros
     if (zeros === undefined) return undefined
@@ -504,7 +596,7 @@ export class PartitionWalk {
     return undefined
   }
 
-  /** Byte position of the next batch in the current segment. */
+  /** The byte position of the next batch in the current segment. */
   get position(): number {
     return this.#position
   }
@@ -531,7 +623,7 @@ export class PartitionWalk {
     this.#minOffset = this.#last.minOffset
   }
 
-  /** The batch that came last, with all its bytes. */
+  /** Returns the batch that was delivered last, with all its bytes. */
   whole(batch: Batch): Batch {
     return this.#log?.whole(batch) ?? batch
   }
@@ -545,7 +637,10 @@ export class PartitionWalk {
     return { segment: this.#base, end: log.position }
   }
 
-  /** What speaks against the offsets of a batch, which no checksum covers. */
+  /**
+   * Returns the problem with the offsets of a batch, which no checksum covers; undefined if there
+   * is none to report.
+   */
   #offsetProblem(
     claim: BatchClaim,
     log: Pick<LogWalk, 'batchPosition' | 'position'>,
@@ -564,7 +659,7 @@ export class PartitionWalk {
     return isWanted && batchPosition !== this.#doubtedAt ? found : undefined
   }
 
-  /** The offsets that the next batch of the current segment can have. */
+  /** Returns the range of offsets that the next batch of the current segment can have. */
   #bounds(): OffsetBounds {
     const first = this.#minOffset
     const usual = this.#base + BigInt(MAX_OFFSET_DELTA)
@@ -573,13 +668,16 @@ export class PartitionWalk {
     return { first, last: next !== undefined && next <= most ? next - 1n : most }
   }
 
-  /** @param lastOffset of the batch that ends at the current position */
+  /**
+   * Records that a batch ends at the current position.
+   * @param lastOffset the last offset of that batch
+   */
   #raiseMinOffset(lastOffset: bigint): void {
     this.#knownTo = this.#position
     if (lastOffset >= this.#minOffset) this.#minOffset = lastOffset + 1n
   }
 
-  /** Continues with the next segment; false if there is none. */
+  /** Continues with appended bytes or with the next segment. Returns false if there is neither. */
   #advance(): boolean {
     this.#closeLog()
     if (this.#options.follow === true && this.#openSegment().file.size() > this.#position)

@@ -12,7 +12,11 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { PRODUCER_ID_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { FindingCode, FindingReporter } from '../finding.ts'
 
-/** What is wrong inside one batch whose checksum is right: the header's fields among themselves, and the records. */
+/**
+ * Checks the inside of one batch whose checksum is right, for `verify` and the repairs: that the
+ * header's fields agree with each other, and that the records are well-formed. Each problem is
+ * reported as a finding, with a code such as `L8-record-count` (sources/finding.ts).
+ */
 
 const UNUSED_ATTRIBUTES = 0xff80
 const CODEC_BITS = 0x07
@@ -20,6 +24,7 @@ const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
 const DELETE_HORIZON_BIT = 0x40
 
+/** Reports a finding about the batch that is being checked. */
 type Say = (code: FindingCode, message: string) => void
 
 function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
@@ -29,13 +34,16 @@ function sayOf(batch: Batch, file: string, reporter: FindingReporter): Say {
   }
 }
 
-/** Reports a value that no known Kafka writes. It is only a note if a newer one wrote the log. */
+/**
+ * Returns the reporter for values that no known Kafka writes. If a newer Kafka has written the log,
+ * they become the harmless finding `L24-unknown-batch`.
+ */
 function unknownOf(say: Say, isOfNewerKafka: boolean): Say {
   if (!isOfNewerKafka) return say
   return (_, message) => say('L24-unknown-batch', `probably of a newer Kafka: ${message}`)
 }
 
-/** Checks what needs only the header. */
+/** Makes the checks that need only the header. */
 export function verifyBatchHeader(
   batch: Batch,
   file: string,
@@ -57,8 +65,8 @@ export function verifyBatchHeader(
 }
 
 /**
- * Whether a header needs no closer check, by its plain numbers: true for most batches. Reading the same
- * fields as bigint costs as much as the checksum of a kilobyte.
+ * Whether a header needs no closer check, which is true for most batches. It reads only plain
+ * numbers, because reading the same fields as bigints costs as much as the checksum of a kilobyte.
  */
 function isOrdinary(batch: RecordBatch): boolean {
   const { attributes, lastOffsetDelta: delta, count, producerEpoch, baseSequence } = batch
@@ -74,6 +82,10 @@ function isOrdinary(batch: RecordBatch): boolean {
   return isNone && producerEpoch >= -1 && baseSequence >= -1 && !(attributes & TRANSACTIONAL_BIT)
 }
 
+/**
+ * Returns the codec in the attributes of a legacy message, which are its byte 17. That format has
+ * all codecs but the last, zstd.
+ */
 function legacyCodec(batch: LegacyBatch): number {
   return (batch.buffer[17] ?? 0) & 0x07
 }
@@ -109,7 +121,8 @@ function verifyProducerFields(batch: RecordBatch, say: Say): void {
   const { producerId, producerEpoch, baseSequence, isControl, isTransactional } = batch
   const fields = `producer id ${producerId}, epoch ${producerEpoch}, sequence ${baseSequence}`
   const hasId = producerId >= 0n
-  // Without a producer id epoch and sequence mean nothing: kafkajs writes 0 for both, Kafka's coordinators sequence 0.
+  // Without a producer id, the epoch and the sequence mean nothing. kafkajs writes 0 for both, and
+  // Kafka's coordinators write sequence 0.
   const isUnknown = producerId < -1n || producerEpoch < -1 || baseSequence < -1
   if (isUnknown || (hasId && producerEpoch < 0)) {
     say('L15-producer-fields', `${fields} contradict each other`)
@@ -134,7 +147,7 @@ function verifyEmptyBatch(batch: RecordBatch, say: Say): void {
   if (odd !== undefined) say('L20-empty-batch', `a batch without records ${odd}`)
 }
 
-/** Checks a control batch that is at hand whole; its records are few and small. */
+/** Checks a control batch, which must have all its bytes. Its records are few and small. */
 export function verifyControlBatch(
   batch: Batch,
   file: string,
@@ -171,7 +184,10 @@ export function verifyControlBatch(
   }
 }
 
-/** Decompresses and decodes every record of a batch that is at hand whole. Returns how many there are. */
+/**
+ * Decompresses and decodes every record of a batch, which must have all its bytes. Returns the
+ * number of records.
+ */
 export function verifyRecords(batch: Batch, file: string, reporter: FindingReporter): number {
   const say = sayOf(batch, file, reporter)
   if (batch.sizeInBytes > DEFAULT_MAX_DECOMPRESSED_BYTES) {

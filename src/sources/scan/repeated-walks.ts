@@ -2,7 +2,10 @@ import { segmentBases, type SegmentContext } from '../../storage/index.ts'
 import { HeaderCheck } from './header-check.ts'
 import { PartitionWalk, type PartitionWalkOptions } from './partition-walk.ts'
 
-/** Begins many walks over a partition, and lists its files once for all of them. */
+/**
+ * Creates many `PartitionWalk`s over one partition directory, and lists its files only once for all
+ * of them. It is for searches that read many short ranges.
+ */
 export class RepeatedWalks {
   readonly #context: SegmentContext
   #listed: Pick<PartitionWalkOptions, 'bases' | 'headers'> | undefined

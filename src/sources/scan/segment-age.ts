@@ -1,14 +1,21 @@
+/**
+ * Finds the newest timestamp of a segment, which decides when retention deletes it, and describes
+ * timestamps that a producer seems to have written in the wrong unit.
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { LogSegment } from '../../storage/index.ts'
 
 /** The record of a segment with the largest timestamp. */
 export interface NewestRecord {
-  /** Of its batch the last one. */
+  /** The last offset of the batch that contains the record. */
   readonly offset: bigint
   readonly timestamp: bigint
 }
 
-/** Finds it by the headers of the batches, as far as they can be read; undefined if no record has a timestamp. */
+/**
+ * Finds the newest record of a segment from the batch headers, up to the first damage; undefined if
+ * no record has a timestamp.
+ */
 export function newestRecord(segment: LogSegment): NewestRecord | undefined {
   let newest: NewestRecord | undefined
   using scanner = segment.scanner({ read: 'headers' })
@@ -23,7 +30,10 @@ export function newestRecord(segment: LogSegment): NewestRecord | undefined {
   return newest
 }
 
-/** How a timestamp reads, and in which unit it seems to be if that is not the millisecond. */
+/**
+ * Formats a timestamp as a date, and adds the unit that it seems to be in if that is not
+ * milliseconds.
+ */
 export function timestampText(ms: bigint): string {
   const date = new Date(Number(ms))
   const text = Number.isNaN(date.getTime()) ? `${ms} ms` : date.toISOString()
@@ -31,7 +41,11 @@ export function timestampText(ms: bigint): string {
   return unit === undefined ? text : `${text} (it looks like ${unit}, not milliseconds)`
 }
 
-/** Today has ten digits in seconds, 13 in milliseconds, 16 in microseconds and 19 in nanoseconds. */
+/**
+ * Returns the unit that a timestamp seems to be in; undefined if milliseconds are plausible. The
+ * present time has 10 digits in seconds, 13 in milliseconds, 16 in microseconds and 19 in
+ * nanoseconds.
+ */
 export function likelyUnit(timestamp: bigint): string | undefined {
   if (timestamp >= 10n ** 17n) return 'nanoseconds'
   if (timestamp >= 10n ** 14n) return 'microseconds'

@@ -8,24 +8,34 @@ import {
 import { earlyEndAt, type EarlyEnd } from './segment-walk.ts'
 
 export interface SegmentEnd {
-  /** The offset after the last intact batch, even if that follows damage; the base offset without one. */
+  /**
+   * The offset after the last intact batch, even if that follows damage. It is the base offset if
+   * the segment has no intact batch.
+   */
   readonly nextOffset: bigint
-  /** The first fault after the index entry at which the walk began. Undefined if the segment ends with a whole batch. */
+  /**
+   * The first damage or torn tail after the index entry at which reading began; undefined if there
+   * is none.
+   */
   readonly early: EarlyEnd | undefined
 }
 
 export interface SegmentEndOptions {
-  /** With `checked` the walk begins one index entry earlier, so that the last batch has a predecessor to be judged by. */
+  /**
+   * Whether checksums are checked, or only headers are read. With `checked`, reading begins one
+   * index entry earlier, so that the last batch can be compared with its predecessor.
+   */
   readonly read: LogWalkOptions['read']
-  /** False if another segment follows, so that a torn end is damage. */
+  /** Whether this is the last segment, which is the default. In any other, a torn end is damage. */
   readonly isLast?: boolean
-  /** Is shown each intact batch of the walk, and its byte position. */
+  /** Called with each intact batch that is read, and its byte position. */
   readonly visit?: (batch: Batch, position: number) => void
 }
 
 /**
- * The one function that finds where a segment ends, and whether that end is clean, torn or damaged. It begins at an index entry
- * that the log confirms, or else at byte 0. The engine has Kafka's own rule, `readNextOffset`.
+ * Finds where a segment ends, and whether that end is clean, torn or damaged. All of the toolkit
+ * uses this one function, whereas the engine has Kafka's own rule in `readNextOffset`. Reading
+ * begins at a late index entry that the log confirms, or else at byte 0.
  */
 export function findSegmentEnd(
   segment: LogSegment,
@@ -43,7 +53,11 @@ export function findSegmentEnd(
   return { nextOffset, early }
 }
 
-/** {@link findSegmentEnd} of a segment that is not open. Only a walk with checksums reads an unclosed segment whole. */
+/**
+ * Like {@link findSegmentEnd}, for a segment that is not open. If only headers are read, it also
+ * uses the untrimmed index of a segment that was not closed. With checksums, such a segment is read
+ * whole.
+ */
 export function endOfSegmentAt(
   context: SegmentContext,
   base: bigint,

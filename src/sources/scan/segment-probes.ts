@@ -1,4 +1,7 @@
-/** Looks at the first or the last batches of a segment, for those who do not walk it. */
+/**
+ * Answers questions about a segment from its first or last batches, without reading all of it. The
+ * rules that decide whether missing offsets are lost use these (sources/losses).
+ */
 import { join } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -9,15 +12,25 @@ import { endOfSegmentAt } from './segment-end.ts'
 
 const MAX_PROBED_BATCHES = 1000
 
+/**
+ * The offset after a segment's last batch, and whether the file ends with that batch and not in a
+ * torn tail.
+ */
 export interface ProbedEnd {
   readonly nextOffset: bigint
   readonly isClean: boolean
 }
 
-/** By the version of a directory. Without an index, each probe reads a whole segment. */
+/**
+ * The cached ends of segments, by the version of their directory, which changes with its files.
+ * Without an index, each probe reads a whole segment.
+ */
 const KNOWN_ENDS = new WeakMap<object, (base: bigint) => ProbedEnd | undefined>()
 
-/** Undefined if the segment is gone, or is damaged after its last index entry. */
+/**
+ * Returns the end of a segment; undefined if the segment is gone, or is damaged after its last
+ * index entry.
+ */
 export function segmentEndOf(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefined {
   const version = fs.versionOf?.(dir)
   if (version === undefined) return probeEnd(fs, dir, base)
@@ -32,7 +45,10 @@ function probeEnd(fs: FileSystem, dir: string, base: bigint): ProbedEnd | undefi
   return { nextOffset: end.nextOffset, isClean: end.early === undefined }
 }
 
-/** The end of a segment whose last bytes are a whole batch, whatever damage lies before that. */
+/**
+ * Returns the end of a segment whose last bytes are a whole batch, whatever damage lies before
+ * that; undefined for any other segment.
+ */
 export function wholeEndOf(
   fs: FileSystem,
   dir: string,

@@ -1,3 +1,7 @@
+/**
+ * Reads the batches of one `.log` file up to the first damage, for summaries such as `stats`. Code
+ * that has to continue after damage uses `LogWalk` or `PartitionWalk`.
+ */
 import { basename, dirname } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
@@ -16,9 +20,9 @@ import {
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024
 
-/** Why the batches of a segment end before its file does. */
+/** The reason why the batches of a segment end before its file does. */
 export interface EarlyEnd {
-  /** A torn tail is the end of the log. After damage, records are missing. */
+  /** A torn `tail` is the end of the log, whereas after `damage` records are missing. */
   readonly kind: 'tail' | 'damage'
   readonly error: KafkatsError
 }
@@ -29,10 +33,10 @@ export function earlyEndAt(fault: DamagedBatch | UnreadableRange): EarlyEnd {
 }
 
 /**
- * Visits the batches of a `.log` file up to the first that is not intact, and yields the bytes that are done. A KafkatsError of
- * `visit` counts as damage.
+ * Visits the batches of a `.log` file up to the first that is not intact. It yields its byte
+ * position now and then, for progress reports. A KafkatsError from `visit` counts as damage.
  *
- * @returns undefined at a clean end
+ * @returns the reason for an early end, or undefined at a clean end
  */
 export function* walkSegment(
   file: OpenFile,
@@ -55,7 +59,10 @@ export function* walkSegment(
   }
 }
 
-/** Whether no segment in the directory of a log begins above it. */
+/**
+ * Whether a `.log` file is the last segment of its directory. That is also assumed if its name has
+ * no offset.
+ */
 export function isLastSegment(fs: FileSystem, path: string): boolean {
   const own = offsetOfFileName(basename(path))
   return fs.list(dirname(path)).every((name) => {

@@ -1,3 +1,8 @@
+/**
+ * Finds the first record at or after a timestamp in a partition directory, as Kafka's
+ * `offsetForTimestamp` does. Unlike Kafka, it does not trust the time index blindly, and reports
+ * the gaps and the damage that may hide an earlier match.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
@@ -15,15 +20,24 @@ import {
 import { PartitionWalk, type PartitionWalkOptions } from './partition-walk.ts'
 
 export interface TimeSearch {
-  /** The first intact record with the time or a later one; undefined if there is none. */
+  /** The first intact record at or after the time; undefined if there is none. */
   readonly found: (TimestampOffset & { readonly leaderEpoch: number }) | undefined
-  /** The offsets between segments before it that no segment has, unless the indexes show them to be older. */
+  /**
+   * The ranges of missing offsets between segments before that record, unless the indexes show them
+   * to be older. `to` is exclusive.
+   */
   readonly gaps: readonly { readonly from: bigint; readonly to: bigint }[]
-  /** Damage before it, which may hold such a record. A walk from `offset` meets it. */
+  /**
+   * The first damage before that record that may contain a match, if any. A walk from `offset` runs
+   * into it.
+   */
   readonly damage: { readonly error: KafkatsError; readonly offset: bigint } | undefined
 }
 
-/** Searches the first record at or after a time. It passes damage only where the indexes or the batch itself show it to be older. */
+/**
+ * Searches for the first record at or after a time. It ignores damage only where the indexes or the
+ * damaged batch itself show it to be older.
+ */
 export function searchTime(
   context: SegmentContext,
   timestamp: bigint,
@@ -66,7 +80,10 @@ export function searchTime(
   return { found: undefined, gaps, damage }
 }
 
-/** The header and the records of a damaged batch each have its largest time. One fault does not change both alike. */
+/**
+ * Whether a damaged batch is provably older than `timestamp`. Its header and its records each have
+ * its largest timestamp, and one fault does not change both alike.
+ */
 function isOlderBatch(batch: Batch | undefined, timestamp: bigint): boolean {
   const isOlder = (): boolean => {
     if (batch?.timestampType !== 'CreateTime' || batch.maxTimestamp >= timestamp) return false
@@ -78,8 +95,9 @@ function isOlderBatch(batch: Batch | undefined, timestamp: bigint): boolean {
 }
 
 /**
- * The offset below which the indexes of a segment show all records to be older than a time. An entry counts only if its batch has its
- * time, and if no intact batch since the entry before it says otherwise.
+ * Returns the offset below which the indexes of a segment show all records to be older than
+ * `timestamp`, or `MAX_INT64` if the whole segment is. An entry counts only if its batch has the
+ * entry's time, and if no intact batch since the previous entry contradicts it.
  */
 function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   const { timeIndex, offsetIndex, baseOffset } = segment
@@ -90,9 +108,11 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   )
   using walk = openWalk(segment.file, { read: 'headers', end: segment.size })
   let below = last === undefined ? baseOffset : last.offset + 1n
-  // Closing a segment trims the index, and gives its last entry the largest time.
+  // Closing a segment trims the index and gives its last entry the largest time, so the whole
+  // segment is older if that entry is.
   if (last !== undefined && older === timeIndex.entries) below = MAX_INT64
-  // Each entry of the offset index brings the time index up to date.
+  // Kafka updates the time index with each entry of the offset index, so the records up to the
+  // offset entry before the next time entry are older too.
   else if (next !== undefined && isConfirmed(segment, walk, next)) {
     const indexed = offsetIndex.lookup(next.offset - 1n, true)
     if (indexed.position > 0 && indexed.offset < next.offset)
@@ -100,7 +120,8 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   }
   const from =
     before !== undefined && before.offset < (last?.offset ?? 0n) ? before.offset : baseOffset
-  // This pass usually meets the batch of the last entry, which saves reading that part twice.
+  // This loop usually passes the batch of the last entry, which saves reading that part again to
+  // confirm it.
   let hasMetLast = false
   for (const batch of headersFrom(segment, walk, from)) {
     hasMetLast ||= batch.lastOffset === last?.offset && batch.maxTimestamp === last.timestamp
@@ -113,13 +134,14 @@ function olderBelow(segment: LogSegment, timestamp: bigint): bigint {
   return last === undefined || hasMetLast || isConfirmed(segment, walk, last) ? below : baseOffset
 }
 
+/** Whether the batch that an entry of the time index points to has the entry's timestamp. */
 function isConfirmed(segment: LogSegment, walk: LogWalk, entry: TimestampOffset): boolean {
   for (const batch of headersFrom(segment, walk, entry.offset))
     if (batch.lastOffset >= entry.offset) return batch.maxTimestamp === entry.timestamp
   return false
 }
 
-/** The headers from the index entry before an offset on, past any damage. */
+/** Yields the headers from the index entry before an offset on, and skips any damage. */
 function* headersFrom(
   segment: LogSegment,
   walk: LogWalk,

@@ -1,3 +1,8 @@
+/**
+ * Salvages records from a damaged range of a `.log` file, so that `dump --skip-damaged` can show
+ * them. It searches the bytes for anything that parses as a record. The results are unproven,
+ * because no checksum confirms them.
+ */
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { InvalidRecordError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
@@ -19,7 +24,10 @@ import {
 import { RecordCursor } from '../../records/record.ts'
 import { type OpenFile, searchBudget, type SearchBudget } from '../../storage/index.ts'
 
-/** What begins at a position, and where the bytes that may belong to it end. */
+/**
+ * The byte range of a damaged batch: where it begins, and the exclusive end of the bytes that may
+ * belong to it.
+ */
 export interface DamagedRange {
   readonly position: number
   readonly end: number
@@ -31,16 +39,20 @@ interface FoundRecord {
   readonly offsetDelta: number
 }
 
-/** What follows in a longer range is left out, to bound the memory. */
+/** The number of bytes of a range that are searched. The rest is left out, to bound the memory. */
 const MAX_BYTES = 64 * 1024 * 1024
-/** Without a key, a value and headers. */
+/** The size of a record without a key, a value and headers. */
 const LEAST_RECORD_BYTES = 7
-/** What a record costs that turns out to be none, beside its length: reading that many bytes takes as long. */
+/**
+ * The charge to the search budget for a candidate that turns out to be no record, in addition to
+ * its length. Trying it takes as long as reading this many bytes.
+ */
 const TRIAL_BYTES = 1024
 
 /**
- * The records of uncompressed batches of magic 2 in bytes whose checksum is wrong or missing: those whose fields fit their
- * length, as a batch for each header. Nothing proves their bytes, nor their offsets.
+ * Yields the records of uncompressed batches of magic 2 from bytes whose checksum is wrong or
+ * missing, as one rebuilt batch for each header. A record counts if its fields fit its length.
+ * Nothing proves its bytes or its offset.
  */
 export function* unprovenBatches(
   file: OpenFile,
@@ -56,14 +68,14 @@ export function* unprovenBatches(
   }
 }
 
-/** How many records {@link unprovenBatches} has. */
+/** Counts the records that {@link unprovenBatches} yields. */
 export function countUnproven(file: OpenFile, range: DamagedRange): number {
   let records = 0
   for (const { count = 0 } of unprovenBatches(file, range)) records += count
   return records
 }
 
-/** The records after the header at `start`, and where the next header is. */
+/** Returns the records after the header at `start`, and the position of the next header. */
 function recordsAfter(
   range: Buffer,
   start: number,
@@ -77,7 +89,8 @@ function recordsAfter(
   while (at < range.length && budget.bytes > 0 && !isNextHeader(range, start, at)) {
     const length = mayHold ? lengthAt(range, at) : undefined
     const record = length === undefined ? undefined : recordAt(range, at)
-    // A record that follows another one needs no further sign of being one.
+    // A record right after the header or another record is accepted. Elsewhere it also needs an
+    // offset delta that fits the header.
     const isNext = at === (records.at(-1)?.end ?? first)
     const { offsetDelta = -1 } = record ?? {}
     if (record !== undefined && (isNext || (offsetDelta >= 0 && offsetDelta <= lastDelta))) {
@@ -91,7 +104,11 @@ function recordsAfter(
   return { records, next: budget.bytes > 0 ? at : range.length }
 }
 
-/** Magic and codec may be what is damaged: neither compressed bytes nor old messages have a record after the header. */
+/**
+ * Whether uncompressed records may follow the header at `start`. The magic or the codec may be the
+ * damaged field, so a parsable record after the header is enough: neither compressed bytes nor
+ * legacy messages have one there.
+ */
 function mayHoldRecords(range: Buffer, start: number): boolean {
   const attributes = range.readInt16BE(start + ATTRIBUTES_POSITION)
   if ((attributes & CONTROL_MASK) !== 0) return false
@@ -109,10 +126,13 @@ function isNextHeader(range: Buffer, start: number, at: number): boolean {
   return size >= RECORD_BATCH_OVERHEAD && ahead > 0n && ahead <= MAX_OFFSET_DELTA
 }
 
-/** The length of a record's body, if one can begin here: its attributes are 0 in everything that was ever written. */
+/**
+ * Returns the length of a record's body if a record can begin at `at`, and otherwise undefined. A
+ * record's attributes are 0 in everything that Kafka has ever written.
+ */
 function lengthAt(range: Buffer, at: number): number | undefined {
   const first = range[at] ?? 0
-  // Of a length that is 0 or negative.
+  // Such a first byte begins a zigzag varint that is 0 or negative.
   if (first === 0 || (first & 1) === 1) return undefined
   const length = decodeVarint(range, at, range.length)
   if (length === undefined || range[length.next] !== 0) return undefined
@@ -132,7 +152,7 @@ function recordAt(range: Buffer, start: number): FoundRecord | undefined {
   return { start, end: start + cursor.sizeInBytes, offsetDelta: cursor.offsetDelta }
 }
 
-/** The header at `start` with these records. */
+/** Builds a batch from the header at `start` and these records. */
 function batchOf(
   range: Buffer,
   start: number,

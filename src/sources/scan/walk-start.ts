@@ -1,3 +1,9 @@
+/**
+ * Finds the byte position in a segment at which a walk, an ordered read of its batches, begins for
+ * an offset. No checksum covers the index or a batch's base offset, so a damaged one could lead the
+ * search past the wanted batch. The result is therefore compared with the preceding batches, and
+ * moved back if it is in doubt.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, UnsupportedCompressionError } from '../../base/errors.ts'
@@ -12,34 +18,49 @@ import {
 } from '../../storage/index.ts'
 import { claimOf } from './header-check.ts'
 
-/** The batch that a search has found may have an index entry itself, and the one before needs a predecessor too. */
+/**
+ * The number of index entries to go back for that comparison. The batch that the search has found
+ * may have an entry itself, and the batch before it needs a predecessor too.
+ */
 const ENTRIES_BACK = 3
 
-/** Where in a segment a walk begins. */
+/** The place in a segment where a walk begins. */
 export interface WalkStart {
-  /** Byte position of the first batch. */
+  /** The byte position of the first batch. */
   readonly position: number
-  /** The offset after the batch before, by which the first one is judged; absent if that is unknown. */
+  /**
+   * The offset after the preceding batch, against which the first one is checked; absent if that is
+   * unknown.
+   */
   readonly nextOffset?: bigint | undefined
 }
 
 export interface StartSearch {
   /** The first offset that is wanted. It is above the segment's base offset. */
   readonly sought: bigint
-  /** The walk checks its batches, so it must not begin after one whose header is false. */
+  /**
+   * Whether the walk checks its batches, so that it must not begin after one whose header is false.
+   */
   readonly isChecked: boolean
   /** See `PartitionWalkOptions.doubtsGaps`. */
   readonly doubtsGaps: boolean
-  /** The segment is read over a network, so that little is fetched only to confirm offsets. */
+  /**
+   * Whether the segment is read over a network, so that little may be fetched just to confirm
+   * offsets.
+   */
   readonly takesRequests: boolean
 }
 
-/** Finds the start through the index and the headers. Where those may have misled the search, the start is an earlier one. */
+/**
+ * Finds the start through the index and the headers. Where those may have misled the search, it
+ * returns an earlier start.
+ */
 export function findWalkStart(segment: LogSegment, search: StartSearch): WalkStart {
   const { sought, isChecked, doubtsGaps } = search
   try {
     let found = segment.translateOffset(sought)
-    // The offset is after the last batch, or a false size has misled the search. The indexed batch before it is near.
+    // Either the offset is after the last batch, or a false size has misled the search. The walk
+    // then begins at the nearby indexed batch before it.
     if (found === undefined || (found.baseOffset > sought && doubtsGaps))
       found = segment.translateOffset(segment.offsetIndex.lookup(sought, true).offset)
     const { position = 0, baseOffset = 0n } = found ?? {}
@@ -56,7 +77,10 @@ export function findWalkStart(segment: LogSegment, search: StartSearch): WalkSta
   }
 }
 
-/** Finds the first intact batch that begins from `from` on and before `to`, without an index. The log ends at `end`. */
+/**
+ * Returns the position of the first intact batch that begins at or after the byte `from` and before
+ * `to`; undefined if there is none. It needs no index. The log ends at `end`.
+ */
 export function findStart(
   file: OpenFile,
   baseOffset: bigint | undefined,
@@ -68,7 +92,11 @@ export function findStart(
   return findNextBatch(file, { from, to, end, bounds, budget: searchBudget(to - from) }).found
 }
 
-/** The start at the batch that was found; undefined if the one before may be false, and may have had the sought offset. */
+/**
+ * Returns the start at the batch that the search has found at `position`, after reading the headers
+ * before it. Returns undefined if the preceding batch may be false, and may have had the sought
+ * offset.
+ */
 function startByHeaders(
   segment: LogSegment,
   position: number,
@@ -88,13 +116,15 @@ function startByHeaders(
   // The search passes a batch that reaches the sought offset only if the index contradicts it.
   if (nextOffset !== undefined && nextOffset > sought) return { position }
   if (nextOffset !== undefined && nextOffset > baseOffset) return undefined
-  // The batch before is no measure if it overlaps its own predecessor, and it may have had the sought offset.
+  // The preceding batch is no evidence if it overlaps its own predecessor, and it may have had the
+  // sought offset.
   if (!isInOrder) {
-    // A compressed message of format 0 or 1 has its first offset inside.
+    // A compressed message of magic 0 or 1 has its first offset only in its records.
     const firstOffset = ifIntact(() => walk.whole(walk.batch).baseOffset) ?? baseOffset
     return firstOffset <= sought ? { position } : undefined
   }
-  // After a gap the walk would fetch many headers. The index or the next header is enough.
+  // After a gap the walk's own check would fetch many headers. For a remote segment, the index or
+  // the next header is enough to confirm the offset.
   const isConfirmed =
     takesRequests &&
     (nextOffset === undefined || (walk.advance() && claimOf(walk.batch).baseOffset > lastOffset))
@@ -102,10 +132,11 @@ function startByHeaders(
 }
 
 /**
- * The start after the last intact batch below an offset that overlaps neither of its neighbours. A false header may have led the
- * search for that offset past its batch.
+ * Returns the start after the last intact batch below `sought` that overlaps neither of its
+ * neighbours. It is used when a false header may have led the search past the batch with that
+ * offset.
  *
- * @param position to which that search has led
+ * @param position the byte position to which that search has led
  */
 function startAfterIntact(segment: LogSegment, position: number, sought: bigint): WalkStart {
   let start: WalkStart = { position: indexedBefore(segment, sought, ENTRIES_BACK) }
@@ -127,7 +158,7 @@ function startAfterIntact(segment: LogSegment, position: number, sought: bigint)
   return start.position <= position ? start : { position }
 }
 
-/** The byte position of the index entry that lies so many entries before an offset. */
+/** Returns the byte position of the index entry that lies `entries` entries before an offset. */
 function indexedBefore(segment: LogSegment, sought: bigint, entries: number): number {
   let start = Infinity
   let offset = sought

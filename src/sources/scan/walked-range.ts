@@ -1,3 +1,8 @@
+/**
+ * Describes a range of batches that one walk over a partition has read, so that another walk can
+ * skip it. A worker thread reads such a range ahead of the command (sources/read/pieces/pieces.ts).
+ * The description has enough to confirm that the files have not changed in between.
+ */
 import { join } from 'node:path'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -12,19 +17,22 @@ export interface LogPosition {
   readonly position: number
 }
 
-/** Negative if the first one comes before the second. */
+/** Compares two positions. The result is negative if `a` comes before `b`. */
 export function comparePositions(a: LogPosition, b: LogPosition): number {
   return Number(a.segment - b.segment) || a.position - b.position
 }
 
-/** Batches in which one walk has found nothing wrong, so that another can pass them unread. It is plain data. */
+/**
+ * Consecutive batches in which one walk has found nothing wrong, so that another can skip them
+ * unread. It is plain data.
+ */
 export interface WalkedRange {
   readonly from: LogPosition
-  /** The last batch. */
+  /** The position and the checksum of the last batch. */
   readonly last: LogPosition & { readonly crc: number }
-  /** The offset after it. */
+  /** The offset after the last batch. */
   readonly nextOffset: bigint
-  /** Batches that end below it were left out. */
+  /** The start offset of the walk, which left out the batches that end below it. */
   readonly startOffset: bigint
   /** The `.log` files from the first to the last, as they were read. */
   readonly files: readonly WalkedFile[]
@@ -32,11 +40,14 @@ export interface WalkedRange {
   readonly sizeInBytes: number
 }
 
-/** The offsets between two files. */
+/** The missing offsets between two `.log` files. `to` is exclusive. */
 export interface WalkedGap {
   readonly from: bigint
   readonly to: bigint
-  /** They are those of a placeholder inside a file instead. */
+  /**
+   * Present if the offsets are instead those of a placeholder inside a file, which is a batch that
+   * a mirror writes for offsets that it has missed.
+   */
   readonly isFilled?: true
 }
 
@@ -46,7 +57,9 @@ export interface WalkedFile {
   readonly size: number
 }
 
-/** The header of a batch, which nothing has checked. What the file lacks of it is zeros. */
+/**
+ * Reads the header of a batch without checking it. Bytes beyond the end of the file read as zeros.
+ */
 export function headerAt(file: OpenFile, position: number): Batch {
   const bytes = zeroedBuffer(RECORD_BATCH_OVERHEAD)
   file.read(bytes, 0, bytes.length, position)
@@ -54,7 +67,8 @@ export function headerAt(file: OpenFile, position: number): Batch {
 }
 
 /**
- * The header of a range's last batch; undefined if a broker has replaced or truncated what was read.
+ * Returns the header of a range's last batch; undefined if a broker has replaced or truncated the
+ * files since the range was read.
  * @param first the open file in which the range begins
  */
 export function findLastHeader(

@@ -1,4 +1,9 @@
-/** Comparisons whose field or value occurs in no record. A search for either is no mistake by itself. */
+/**
+ * Finds the comparisons of `--where` whose field or value occurs in no record, and that are
+ * probably mistyped. Searching for something absent is no mistake by itself, so each function looks
+ * for a further sign. It returns a `Suspect`, or undefined if there is no such sign.
+ * sources/read/mistaken-conditions/check.ts decides whether to refuse the condition.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
@@ -16,14 +21,21 @@ import { filterOf, type LookAhead, type Search } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
 const PLAIN_NAME = /^[\p{L}\p{N}_]+$/u
+/** Matches a path that begins with `value`, as the columns of an export do. */
 const VALUE_COLUMN = /^(\$?\.)?value(?:\.|$|(?=\[))/
-/** A larger value would take too much of the heap if it were parsed. */
+/**
+ * The largest value that is parsed to look at its field names. A larger one would take too much of
+ * the heap.
+ */
 const MAX_PARSED_BYTES = 1024 * 1024
+/** Matches the columns of an export that are no part of the value. */
 const RECORD_COLUMN = /^(?:(?:key|headers)(?=$|[.[])|(?:topic|partition|offset|timestamp)$)/
 
 /**
- * The header of a spreadsheet has `Amount`, so `amount > 10` selects nothing.
- * @param terms all of the conditions, because `amount > 10 OR Amount > 10` names each spelling that the field may have
+ * Finds a field that the records have only in another letter case. If the header of a spreadsheet
+ * has `Amount`, then `amount > 10` selects nothing.
+ * @param terms the terms of all conditions, because `amount > 10 OR Amount > 10` deliberately names
+ * each spelling
  */
 export async function findOtherCase(
   { comparison }: Term,
@@ -47,10 +59,14 @@ export async function findOtherCase(
   }
 }
 
-/** Whether a record has one of these fields in any letter case. Only the values that contain such a name are parsed. */
+/**
+ * Whether a record has the field of one of these terms in any letter case. Only the values that
+ * contain such a name are parsed.
+ */
 export async function hasAnySpelling(terms: readonly Term[], search: Search): Promise<boolean> {
   const paths = terms.map(({ comparison }) => comparison.path.names)
-  // JSON may have an escape in place of any other character.
+  // The pattern matches only the word characters of a name, because JSON may have an escape in
+  // place of any other.
   const patterns = paths
     .map((names) => names.findLast((name) => /\D/.test(name)) ?? '')
     .map((name) => `"${name.replaceAll(/\W+/g, '[^"]+')}"`)
@@ -61,9 +77,13 @@ export async function hasAnySpelling(terms: readonly Term[], search: Search): Pr
   return found !== undefined
 }
 
-/** The names of the field that a path leads to in any letter case, as the value has them. */
+/**
+ * Follows a path through a JSON value in any letter case, and returns its names as the value spells
+ * them; undefined if the value lacks the field.
+ */
 function findSpelling(json: Buffer | null, names: readonly string[]): string[] | undefined {
-  // A condition sees the records of an internal topic decoded, whereas these are their stored bytes.
+  // The value may not be JSON: a condition sees the records of an internal topic decoded, whereas
+  // these are their stored bytes.
   if (
     json === null ||
     json.length > MAX_PARSED_BYTES ||
@@ -96,7 +116,10 @@ function pathText(names: readonly string[]): string {
   return parts.join('').replace(/^\./, '')
 }
 
-/** An export calls the field `status` of the value `value.status`, and has columns such as `key` that are no part of the value. */
+/**
+ * Finds a path that is written like a column of an export. An export calls the value's field
+ * `status` `value.status`, and has columns such as `key` that are no part of the value.
+ */
 export async function findColumnName(
   { comparison }: Term,
   { all, selected }: LookAhead,
@@ -119,12 +142,15 @@ export async function findColumnName(
     comparison,
     cause: `no record has a field value, and a path of --where begins inside the value, so ${path.text} is written ${meant}`,
     remedy: [{ ...path, meant }],
-    // Every record has a whole value, so that is no sign that `value` stands for it.
+    // Every record has a whole value, so that is no sign that `value` was meant to stand for it.
     ...(inside.length === 0 && { isRespelled: true }),
   }
 }
 
-/** With a mistyped name, `stauts != paid` selects every record. */
+/**
+ * Finds a term that selects the records without a field, although no record has that field. With a
+ * mistyped name, `stauts != paid` selects every record.
+ */
 export async function findAbsentField(
   term: Term,
   { all }: LookAhead,
@@ -132,7 +158,8 @@ export async function findAbsentField(
 ): Promise<Suspect | undefined> {
   const { comparison } = term
   const { path } = comparison
-  // `error IS NULL` asks for the absence, and is right to read everything if there were no errors.
+  // `error IS NULL` asks for the absence on purpose, and rightly reads everything if there were no
+  // errors. Only `erase` is stopped by it.
   if (!selectsAbsence(term) || (comparison.kind === 'null' && !isErasing)) return undefined
   if (await all(filterOf([presence([path.names])]))) return undefined
   return {
@@ -142,7 +169,10 @@ export async function findAbsentField(
   }
 }
 
-/** With a mistyped value, `status != piad` takes the records that it should spare. Ask only if all would be erased. */
+/**
+ * Finds a term that excludes a value which no record has. With a mistyped value, `status != piad`
+ * selects the records that it should spare. Call it only if `erase` would remove every record.
+ */
 export async function findAbsentValue(
   term: Term,
   ignoreCase: boolean,

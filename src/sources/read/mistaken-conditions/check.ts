@@ -1,6 +1,11 @@
 /**
- * A condition is refused only if no record of the logs bears it out, and if the selection depends on that. So a
- * condition that is right for a log is right for each part of it.
+ * Checks the conditions of `--where` against the records for likely mistakes, such as a mistyped
+ * field name, before they silently select the wrong records. The other files of this directory each
+ * find one kind of `Suspect`: a comparison that no record supports.
+ *
+ * A condition is refused only if no record of the logs supports it, and if the selection depends on
+ * that. A condition that is right for a log is therefore right for each part of it. A path that
+ * begins with `?` is never checked.
  */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
@@ -14,18 +19,24 @@ import { findMismatches } from './mismatches.ts'
 import type { Suspect } from './suspect.ts'
 import { findOtherMeaning, findSecondField } from './words.ts'
 
-/** What `erase` has found with the filter. */
+/**
+ * The facts that `erase` has found with the filter. Its checks are stricter, because it removes the
+ * records.
+ */
 export interface Erasing {
   readonly selectsAll: boolean
-  /** The records are those of one topic among several, which have shown together what the words of the conditions mean. */
+  /**
+   * Whether the records are those of one topic among several. The meaning of the conditions' words
+   * has then been checked on all topics together, and is not checked again.
+   */
   readonly isPart?: boolean
 }
 
 /**
- * Throws InvalidArgumentError for conditions such as `stauts != paid`, `shipped < ordered` and `id = '5'` on numbers.
- * It reads outside the selected range only where it would otherwise throw.
+ * Throws InvalidArgumentError for conditions such as `stauts != paid`, `shipped < ordered`, and `id
+ * = '5'` on numbers. It reads outside the selected range only where it would otherwise throw.
  *
- * @returns what the records that it has read in that range show
+ * @returns the findings from the records that it has read in the selected range
  */
 export async function refuseMistakes(
   filter: RecordFilter,
@@ -34,7 +45,8 @@ export async function refuseMistakes(
 ): Promise<ConditionFindings | undefined> {
   const { all, selected } = records
   const { conditions } = filter.options
-  // A search that selects nothing sees all records.
+  // The probe has the conditions but selects nothing, so that a search with it sees all records and
+  // collects their findings.
   const parts = [...conditions.map(({ expression }) => expression), NEVER]
   const newProbe = (): RecordFilter => filterOf(parts, ignoresCase(conditions))
   const probe = newProbe()
@@ -43,12 +55,16 @@ export async function refuseMistakes(
     inRange &&
     (all === selected ? inRange : await findMistake(filter, newProbe(), records, erasing))
   if (error) throw error
-  // An export that is resumed searches less than the range.
+  // The check has cleared the fields, so the search need not note them as missing. It may not see
+  // them itself: a resumed export searches less than the range.
   if (inRange || probe.findings?.hasAllFields()) filter.findings?.excuseMissing()
   return probe.findings
 }
 
-/** Records that are yet to come may prove a condition right, so a reader that follows gets only notes. */
+/**
+ * Checks the conditions for a read that follows the log. Records that are yet to come may prove a
+ * condition right, so doubtful words cause only notes. Broken grammar still throws.
+ */
 export async function noteMistakes(
   { options: { conditions } }: RecordFilter,
   records: LookAhead,
@@ -60,6 +76,10 @@ export async function noteMistakes(
     onNote(`${cause}; put it in quotes if the text is meant`)
 }
 
+/**
+ * Returns the error for the first suspect on which the selection depends; undefined if there is
+ * none.
+ */
 async function findMistake(
   { options }: RecordFilter,
   probe: RecordFilter,
@@ -96,6 +116,10 @@ async function findMistake(
   return errorOf(others[0], edited(conditions, others), erasing)
 }
 
+/**
+ * Returns the syntax error of a condition that was read as one comparison with a long text, unless
+ * a record has that text.
+ */
 async function findBrokenGrammar(
   conditions: readonly Condition[],
   records: LookAhead,
@@ -105,7 +129,7 @@ async function findBrokenGrammar(
   return undefined
 }
 
-/** The suspects come in the order in which their causes explain most. */
+/** Returns all suspect comparisons, with those first whose causes explain the most. */
 async function findSuspects(
   conditions: readonly Condition[],
   probe: RecordFilter,
@@ -157,7 +181,7 @@ function errorOf(
   })
 }
 
-/** The texts of the conditions with the edits of these suspects. */
+/** Returns the texts of the conditions with the corrections of these suspects applied. */
 function edited(conditions: readonly Condition[], suspects: readonly Suspect[]): string[] {
   return conditions.map(({ text = '', expression }) => {
     const own = new Set(termsOf(expression).map(({ comparison }) => comparison))
@@ -170,6 +194,7 @@ function edited(conditions: readonly Condition[], suspects: readonly Suspect[]):
   })
 }
 
+/** Returns the terms of the conditions, without those whose path begins with `?`. */
 export function checkedTerms(conditions: readonly Condition[]): Term[] {
   return conditions
     .flatMap(({ expression }) => termsOf(expression))

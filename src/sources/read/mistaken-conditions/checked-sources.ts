@@ -1,3 +1,8 @@
+/**
+ * Runs the checks of `--where` for likely mistakes (sources/read/mistaken-conditions/check.ts) at
+ * the right moments of a read: before its first record, and at the end of each partition. A pass is
+ * one ordered walk over a partition's records.
+ */
 import type { Decoding } from '../decoding.ts'
 import type { RecordFilter } from '../filter.ts'
 import type { ReadEvent } from '../record-pass.ts'
@@ -16,12 +21,15 @@ export interface CheckOptions {
 }
 
 /**
- * The same sources, which throw InvalidArgumentError for a mistake in the conditions when the first of them is opened. A search for a
- * rare field is not done twice, so if only that search meets the field, and with another kind, its end throws. So it does
- * if the field has occurred only in another letter case.
+ * Wraps sources so that opening the first of them throws InvalidArgumentError for a mistake in the
+ * conditions.
+ *
+ * That first check mostly reads only the early records, so that a search for a rare field is not
+ * done twice. Two mistakes therefore throw only at the end of a pass: a field that the search has
+ * found only with another kind of value, and one that occurs only in another letter case.
  *
  * @param decoded the stored partitions as the filter sees them
- * @param logs the same, without the bounds that the caller may have given each
+ * @param logs the same partitions, without the bounds that the caller may have given each
  */
 export function checkedSources(
   sources: readonly RecordSource[],
@@ -33,10 +41,12 @@ export function checkedSources(
   const whole: SourceSelection = {
     maxDecompressedBytes: selection.maxDecompressedBytes,
     isolation: 'read_uncommitted',
-    // The search itself reports a value that it cannot decode, if it comes to it.
+    // The checks skip a value that cannot be decoded. The search itself reports it, if it gets
+    // there.
     corrects: true,
   }
-  // A reader that follows often begins at the end.
+  // A read that follows often begins at the log end, so its conditions are checked against the
+  // whole log.
   const range =
     follow === true ? {} : { startAt, startsInFile, endOffset, startTimestamp, endTimestamp }
   const { selected, early } = lookAhead(decoded, { ...whole, ...range }, signal)
@@ -51,7 +61,8 @@ export function checkedSources(
     if (follow === true) return noteMistakes(filter, records, (text) => onNote(text))
     if (hasUnread(await refuseMistakes(filter, records))) await checkValues()
   })
-  // The passes that have ended are noted with their starts, because a resumed export searches less than the range.
+  // The start of each pass that has ended, by the index of its source. A resumed export begins
+  // later than the selected range does.
   const ended = new Map<number, SourceSelection['startAt']>()
   const checkSpellings = once(async () => {
     const missing = filter.findings?.missingPaths() ?? []

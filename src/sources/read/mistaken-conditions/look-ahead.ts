@@ -1,3 +1,7 @@
+/**
+ * The extra searches with which the checks of `--where` (sources/read/mistaken-conditions/check.ts)
+ * ask whether any record supports a condition. Each search stops at its first match.
+ */
 import { closeAfter } from '../../../base/close-after.ts'
 import type { LogRecord } from '../../../records/record.ts'
 import { yieldToEventLoop } from '../../operation.ts'
@@ -7,7 +11,10 @@ import type { RecordSource, SourceSelection } from '../record-source.ts'
 import type { Expression } from '../where/condition-syntax.ts'
 import { REPORTED_ELSEWHERE } from '../../omission.ts'
 
-/** Most signs of a mistake are looked for in so many records or bytes, so that a right condition costs no second search. */
+/**
+ * The limits of the `early` search. Most signs of a mistake are looked for only in this many
+ * records or bytes, so that a right condition costs no second search of the log.
+ */
 const EARLY_RECORDS = 1000n
 const EARLY_BYTES = 1024 * 1024
 
@@ -17,22 +24,28 @@ export interface Found {
 }
 
 export interface Wanted {
-  /** Only the selected records that it accepts count. */
+  /** A further test. Only the selected records that it accepts count as a match. */
   readonly accepts?: (found: Found) => boolean
-  /** Ends the search without a record. */
+  /** Returns true to end the search without a match. */
   readonly isDone?: () => boolean
 }
 
-/** Finds the first of certain records that a filter selects. Its bytes may be reused by the next search. */
+/**
+ * Finds the first record that a filter selects; undefined if there is none. The record's bytes may
+ * be reused by the next search.
+ */
 export type Search = (filter: RecordFilter, wanted?: Wanted) => Promise<Found | undefined>
 
-/** The records that can prove a name, a word or a kind right, whatever the other filters select. */
+/**
+ * The three scopes in which a check can search for a record that proves a name, a word or a kind of
+ * value right. The command's other filters do not apply to them.
+ */
 export interface LookAhead {
   /** Searches the whole logs. It is the same function as `selected` if no range is selected. */
   readonly all: Search
   /** Searches the selected offsets and times. */
   readonly selected: Search
-  /** Searches the first of those. */
+  /** Searches only the first records of the selected offsets and times. */
   readonly early: Search
 }
 
@@ -41,7 +54,10 @@ interface Part {
   readonly range: SourceSelection
 }
 
-/** Its searches pass over damage in silence, because the command's own search reports it. */
+/**
+ * Returns the searches over a range of some sources. They skip damage silently, because the
+ * command's own search reports it.
+ */
 export function lookAhead(
   sources: readonly RecordSource[],
   range: SourceSelection,
@@ -56,7 +72,10 @@ export function lookAhead(
   }
 }
 
-/** @param others the filter whose conditions are replaced */
+/**
+ * Returns a filter with the given expressions as its conditions.
+ * @param others the other criteria of the filter, whose own conditions are replaced
+ */
 export function filterOf(
   parts: readonly Expression[],
   ignoreCase = false,
@@ -94,6 +113,7 @@ async function search(
   return found
 }
 
+/** Returns the parts shortened to the records of the `early` search. */
 async function firstOf(parts: readonly Part[], signal?: AbortSignal): Promise<Part[]> {
   const first: Part[] = []
   let [offsets, bytes] = [0n, 0]

@@ -1,4 +1,9 @@
-/** A field never equals a value of another kind, so `active != true` selects every record if `active` is a number. */
+/**
+ * Finds the comparisons of `--where` whose value is of another kind than the field, such as a
+ * boolean and a number. A field never equals a value of another kind, so `active != true` selects
+ * every record if `active` is a number. sources/read/mistaken-conditions/check.ts decides whether
+ * to refuse the condition.
+ */
 import type { RecordFilter } from '../filter.ts'
 import { operandsOf } from '../where/comparison.ts'
 import { isOrder, kindOfOperand, type Mismatch } from '../where/condition-kinds.ts'
@@ -8,14 +13,20 @@ import { selectsAbsence, type Term } from '../where/condition-terms.ts'
 import type { LookAhead } from './look-ahead.ts'
 import type { Edit, Suspect } from './suspect.ts'
 
-/** The comparisons without a question mark that the records which a filter has seen cannot answer as they are meant. */
+/**
+ * Returns the mismatches that count as mistakes, among the records that a filter has seen. A path
+ * that begins with `?` is exempt, and so is a field that had the right kind in some records.
+ */
 export function mismatchesOf({ findings }: RecordFilter): Mismatch[] {
   return (findings?.mismatches() ?? []).filter(
     (it) => !it.isPartial && !it.comparison.path.isOptional && !isMerelyUnequal(it),
   )
 }
 
-/** Codes such as 10115 and "SW1A" share a field, so it is no mistake to look for the kind that has not come yet. */
+/**
+ * Whether a mismatch is only a test for equality between numbers and texts. Codes such as 10115 and
+ * "SW1A" share a field, so it is no mistake to look for the kind that has not occurred yet.
+ */
 function isMerelyUnequal(mismatch: Mismatch): boolean {
   const { comparison, kind, held } = mismatch
   return (
@@ -26,8 +37,10 @@ function isMerelyUnequal(mismatch: Mismatch): boolean {
 }
 
 /**
- * Reads beyond the early records only while a kind is in doubt.
- * @param probe has the comparisons of the terms, and selects nothing
+ * Searches the records, and returns a suspect for each mismatch. It reads beyond the early records
+ * only while the kind of a field is in doubt.
+ * @param probe a filter that has the comparisons of the terms and selects nothing, so that it sees
+ * every record
  */
 export async function findMismatches(
   terms: readonly Term[],
@@ -51,7 +64,8 @@ export async function findMismatches(
     const cause = mismatchCause(mismatch)
     const edits = editsOf(mismatch)
     if (edits.length > 0) return { comparison, cause, remedy: edits, isRespelled: true }
-    // `active IN (true, yes)` names each spelling that the field may have.
+    // A mismatch is excused if another value for the same field fits, because `active IN (true,
+    // yes)` deliberately names each spelling.
     if (isPlain(mismatch) && fittingPaths.includes(pathOf(comparison))) return []
     return { comparison, cause, remedy: mismatchRemedy(mismatch) ?? 'correct the value' }
   })

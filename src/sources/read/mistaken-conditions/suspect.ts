@@ -1,16 +1,24 @@
+/**
+ * The result of the checks that look for likely mistakes in `--where`
+ * (sources/read/mistaken-conditions/check.ts).
+ */
 import type { Comparison, Span } from '../where/condition-syntax.ts'
 
-/** A part of a condition, with the text that takes its place. */
+/** A correction of a condition: a range of its text, and the text that was probably meant there. */
 export interface Edit extends Span {
   readonly meant: string
 }
 
-/** A comparison that no record bears out. It is refused only if the selection depends on it. */
+/** A comparison that no record supports. It is refused only if the selection depends on it. */
 export interface Suspect {
   readonly comparison: Comparison
+  /** The message that says what seems to be wrong. */
   readonly cause: string
-  /** What to do about it, or the edits that correct it. */
+  /** The advice for the user, or the edits that correct the condition. */
   readonly remedy: string | readonly Edit[]
-  /** The edits give the only other meaning, so the comparison is right if both select the same records. */
+  /**
+   * Whether the edits give the only other possible meaning. The comparison is then accepted if both
+   * meanings select the same records.
+   */
   readonly isRespelled?: true
 }

@@ -1,4 +1,7 @@
-/** A condition selects only JSON, so it misses records in Avro or Protobuf that no decoder has read. */
+/**
+ * Refuses a `--where` that cannot work because the values are not JSON. A condition selects only
+ * JSON, so it would silently miss records in Avro or Protobuf that no decoder has read.
+ */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { isKafkasOwn } from '../../../internal-topics/internal-topics.ts'
@@ -18,11 +21,14 @@ interface UnparsedOptions {
   /** Searches the whole logs. */
   readonly all: Search
   readonly decoding: Decoding
-  /** It ends the message of an error. */
+  /** A text that is appended to an error's message, to say what became of the command. */
   readonly outcome?: string
 }
 
-/** Whether the values that a search has met call for {@link refuseUnparsed}. */
+/**
+ * Whether a search has seen values that call for {@link refuseUnparsed}: one that begins like a
+ * schema id, or only values that are not JSON.
+ */
 export function hasUnread(findings: ConditionFindings | undefined): boolean {
   return (
     findings !== undefined && (findings.hasBinary || (findings.hasUnparsed && !findings.hasParsed))
@@ -30,8 +36,9 @@ export function hasUnread(findings: ConditionFindings | undefined): boolean {
 }
 
 /**
- * Throws WrongRecordsError for a selected value that names a schema and has no decoder, and InvalidArgumentError if no
- * value of the logs is JSON. Other values that are not JSON are no reason, because a topic of JSON may have a few.
+ * Throws WrongRecordsError for a selected value that names a schema and has no decoder, and
+ * InvalidArgumentError if no value of the logs is JSON. Other values that are not JSON are
+ * accepted, because a topic of JSON may have a few.
  */
 export async function refuseUnparsed(
   filter: RecordFilter,
@@ -58,26 +65,34 @@ export async function refuseUnparsed(
   )
 }
 
-/** The first value that the other filters leave to the conditions, and that is still encoded with the schema it names. */
+/**
+ * Finds the first record that passes the filter's other criteria, and whose value is still encoded
+ * with the schema that it names.
+ */
 export async function findEncoded(
   { options }: RecordFilter,
   search: Search,
   { needsValueDecoder }: Decoding,
 ): Promise<Found | undefined> {
-  // A decoder reports the values that it cannot read.
+  // With a value decoder there is nothing to find, because the decoder reports the values that it
+  // cannot read.
   if (needsValueDecoder === undefined) return undefined
   const json = new JsonField()
   return search(filterOf([], false, options), {
     accepts: ({ record, source }) =>
       record.value !== null &&
       needsValueDecoder(record) &&
-      // Conditions see the values of an internal topic decoded, and a header can name the schema of plain JSON.
+      // Two cases need no decoder: conditions see the values of an internal topic decoded, and a
+      // header can name the schema of plain JSON.
       !isKafkasOwn(source.topic) &&
       !json.read(record.value, 0, record.value.length),
   })
 }
 
-/** The first value that the other filters leave to the conditions, unless one of them is JSON. */
+/**
+ * Finds the first record with a value that passes the filter's other criteria. Returns undefined if
+ * any such value is JSON, because the conditions could then be tried.
+ */
 export async function findUntried(
   { options }: RecordFilter,
   search: Search,

@@ -1,4 +1,9 @@
-/** A value without quotes is a text, although it may have been meant as a second field, a number, a list or a pattern. */
+/**
+ * Finds the unquoted values in `--where` that were probably not meant as texts. The grammar takes
+ * such a value for a text, although the user may have meant a second field, a number, a list or a
+ * pattern. Each function returns a `Suspect` or undefined, and
+ * sources/read/mistaken-conditions/check.ts decides whether to refuse the condition.
+ */
 import { JsonField } from '../../../base/text/json-fields.ts'
 import { patternInSlashes } from '../pattern.ts'
 import { isOnlyText, operandsOf } from '../where/comparison.ts'
@@ -9,13 +14,21 @@ import { readingsOf } from '../where/formatted-number.ts'
 import { filterOf, type LookAhead } from './look-ahead.ts'
 import type { Suspect } from './suspect.ts'
 
-/** Each word that is looked for slows a search, and a list may have thousands. */
+/**
+ * The maximum number of a comparison's values that are checked. Each takes a search, and a list may
+ * have thousands.
+ */
 const MAX_WORDS = 8
+/** Matches a text that looks like a list, such as `paid|sent` or `[a, b]`. */
 const LIST = /^[([{]|;$|\s(?:and|or|&&?|\|\|?)\s|[\p{L}\d][|,][\p{L}\d]/iu
 const LIST_SEPARATOR = /\s+(?:and|or)\s+|\s*[,|&]+\s*/i
+/** Matches a text with a wildcard of a shell or of SQL at one end, such as `pa*` or `%id`. */
 const WILDCARD = /^[*%]\p{L}{2}|\p{L}{2}[*%]$/u
 
-/** A text that its field has in no record, whereas another meaning of it does match a selected record. */
+/**
+ * Finds an unquoted text that its field has in no record, whereas another meaning of it does match
+ * a selected record.
+ */
 export async function findOtherMeaning(
   comparison: Comparison,
   ignoreCase: boolean,
@@ -27,7 +40,8 @@ export async function findOtherMeaning(
   if (!written || isOrder(comparison) || /^["']/.test(written.text)) return undefined
   const meanings = kind === '~' ? patternsOf(written.text) : meaningsOf(written.text)
   if (meanings.length === 0) return undefined
-  // Where the field has slashes, as a URL does, those of `/admin/` may well be meant.
+  // If the field has slashes in some record, as a URL does, the slashes of `/admin/` may well be
+  // meant literally.
   const proof: Comparison = kind === '~' ? { kind, path, pattern: /\// } : equalityOf(comparison)
   if (await all(filterOf([proof], ignoreCase))) return undefined
   for (const meaning of meanings) {
@@ -54,7 +68,10 @@ function patternsOf(text: string): string[] {
   return pattern === undefined ? [] : [`~ ${JSON.stringify(pattern)}`]
 }
 
-/** What else may follow the path in the place of `= text`. */
+/**
+ * Returns the other comparisons that `= text` may stand for, without the path: with a number, a
+ * list or a pattern.
+ */
 function meaningsOf(text: string): string[] {
   const meanings = readingsOf(text).map((number) => `= ${number}`)
   const items = text
@@ -72,7 +89,10 @@ function meaningsOf(text: string): string[] {
   return meanings
 }
 
-/** A word that its field has in no record, and that names a field with which a record could compare it. */
+/**
+ * Finds an unquoted word that its field has in no record, and that names another field of the same
+ * kind, as in `shipped < ordered`.
+ */
 export async function findSecondField(
   comparison: Comparison,
   ignoreCase: boolean,

@@ -1,3 +1,8 @@
+/**
+ * Records what a worker thread has read of a piece, which is a byte range of a partition
+ * (sources/read/pieces/pieces.ts). From that it builds the `PieceRange`s, by which the command's
+ * own pass over the partition checks the worker's result and skips those bytes.
+ */
 import type { Batch } from '../../../records/batch.ts'
 import type { LogPosition, WalkedFile, WalkedRange } from '../../scan/walked-range.ts'
 import type { LeftOutBatch } from '../left-out.ts'
@@ -5,21 +10,27 @@ import type { ReadEvent } from '../record-pass.ts'
 import type { ReadRange } from './cut.ts'
 import { giveUp } from './job.ts'
 
-/** It bounds the memory for a piece that is a whole partition. */
+/**
+ * The maximum number of transactional batches in a piece. It bounds the memory for a piece that is
+ * a whole partition.
+ */
 const MAX_TRANSACTIONAL_BATCHES = 250_000
 
-/** A batch of a piece. */
+/** The place of one batch of a piece, with running totals. */
 interface Mark {
   readonly at: LogPosition
   readonly crc: number
   readonly nextOffset: number
-  /** These two count the piece up to the end of the batch. */
+  /**
+   * The size of the piece up to the end of this batch. `transactionsLength` is the length of the
+   * list of transactions at that point.
+   */
   readonly bytes: number
   readonly transactionsLength: number
 }
 
 export interface MarksOptions extends Pick<WalkedRange, 'from' | 'startOffset'> {
-  /** Only {@link BatchMarks.rangesWithout} needs every batch. */
+  /** Whether a mark is kept for every batch, which only {@link BatchMarks.rangesWithout} needs. */
   readonly keepsAll: boolean
   readonly filesOf: (first: bigint, last: bigint) => WalkedFile[]
 }
@@ -39,7 +50,11 @@ export class BatchMarks {
     this.#options = options
   }
 
-  /** @param isAborted undefined if the batch has no transaction that matters */
+  /**
+   * Records a batch that the worker's walk has passed.
+   * @param isAborted the worker's guess on the batch's transaction; undefined if the batch has none
+   * that matters
+   */
   add(batch: Batch, at: LogPosition, nextOffset: number, isAborted: boolean | undefined): void {
     const transactions = this.#transactions
     if (isAborted !== undefined) {
@@ -53,6 +68,10 @@ export class BatchMarks {
 
   readonly leaveOut = (batch: LeftOutBatch): void => void this.#leftOut.push(batch)
 
+  /**
+   * Takes in an event of the worker's pass, to record the gaps and the batches that may have
+   * selected records.
+   */
   see(event: ReadEvent): void {
     if (event.kind === 'gap') this.#gaps.push(event)
     if (event.kind !== 'batch') return
@@ -60,11 +79,15 @@ export class BatchMarks {
     if (event.batch.isTransactional) this.#firstTransaction ??= this.#last
   }
 
+  /** Returns the whole piece as one range. It gives the piece up if that has no batch. */
   whole(): ReadRange {
     return this.#range(this.#options.from, undefined, this.#last ?? giveUp())
   }
 
-  /** The ranges between the batches that hold some rising offsets, as far as they have so many bytes. */
+  /**
+   * Returns the ranges between the batches that contain the given rising offsets. A search uses it
+   * for the ranges without a match. Ranges of at most `leastBytes` are left out.
+   */
   rangesWithout(offsets: readonly number[], leastBytes: number): ReadRange[] {
     const all = this.#all
     const ranges: ReadRange[] = []

@@ -1,16 +1,31 @@
+/**
+ * Decides how many worker threads a read is worth. A job is the whole read or export, and a piece
+ * is a byte range of a partition that a worker can take (sources/read/pieces/pieces.ts). Record
+ * bytes are the decompressed size, as opposed to the stored size.
+ */
 import { performance } from '../../../base/platform/timers.ts'
 import { pieceSize } from './cut.ts'
 import type { PlannedPiece } from './plan.ts'
 
-/** A limit, a range or a closed pipe may end a job early, so it counts as at most so many times the part that is done. */
+/**
+ * The estimate of a job is at most this many times the part that is done, because a limit, a range
+ * or a closed pipe may end it early.
+ */
 const EXPECTED_FACTOR = 32
-/** A worker takes half a second of CPU time to start and compile. A count or a search for a key reads a GB in that time. */
+/**
+ * The remaining time from which a job gets workers. A worker takes half a second of CPU time to
+ * start and to compile, and a count or a search for a key reads a GB in that time.
+ */
 const LONG_JOB_MS = 1000
+/** The minimum length of an interval in which the speed is measured. */
 const INTERVAL_MS = 40
-/** A worker has to start and compile the code again, which pays only for so many bytes of records. */
+/**
+ * The record bytes for which one more worker pays off, because each has to start and to compile the
+ * code again.
+ */
 const RECORD_BYTES_PER_WORKER = 256 * 1024 * 1024
 
-/** How many workers a job can use. */
+/** Returns the number of workers that a job of this size can use. */
 export function usefulWorkers(recordBytes: number): number {
   return Math.floor(recordBytes / RECORD_BYTES_PER_WORKER)
 }
@@ -22,18 +37,24 @@ export class JobSize {
   #totalBytes: number | undefined
   #storedBytes = 0
   #recordBytes = 0
-  /** Where the interval began in which the speed is measured. The first one does not count, because the code is still cold. */
+  /**
+   * The start of the interval in which the speed is being measured. The first interval does not
+   * count, because the code is not optimized yet.
+   */
   #interval: { readonly ms: number; readonly storedBytes: number }
   #isLong = false
 
-  /** @param sizeOfAll the stored bytes of all partitions */
+  /** @param sizeOfAll returns the stored size of all partitions */
   constructor(sizeOfAll: () => number, now = (): number => performance.now()) {
     this.#sizeOfAll = sizeOfAll
     this.#now = now
     this.#interval = { ms: now(), storedBytes: 0 }
   }
 
-  /** Counts a piece, and returns the estimate. */
+  /**
+   * Adds a piece, and returns the estimated record bytes of the whole job. That is 0 until a
+   * full-sized piece's worth has been added.
+   */
   with({ sizeInBytes, recordBytes }: Pick<PlannedPiece, 'sizeInBytes' | 'recordBytes'>): number {
     this.#storedBytes += sizeInBytes
     this.#recordBytes += recordBytes
@@ -42,7 +63,10 @@ export class JobSize {
     return this.#recordBytes * Math.min(EXPECTED_FACTOR, this.#totalBytes / this.#storedBytes)
   }
 
-  /** The same for a piece that has just been read, but 0 for as long as the rest seems to take little time. */
+  /**
+   * Like {@link addPlanned}, for a piece that has just been read. It returns 0 for as long as the
+   * rest of the job seems to take less than `LONG_JOB_MS`.
+   */
   after(piece: Parameters<JobSize['with']>[0]): number {
     const estimate = this.with(piece)
     const [from, to] = [this.#interval, { ms: this.#now(), storedBytes: this.#storedBytes }]

@@ -1,4 +1,8 @@
-/** What the command and its workers exchange. All of it is plain data. */
+/**
+ * The messages that a command and its worker threads exchange to read pieces, which are byte ranges
+ * of a partition (sources/read/pieces/pieces.ts). All of them are plain data. A job says what to do
+ * with the records, and an order asks a worker to do a job on one piece.
+ */
 import type { LogPosition } from '../../scan/walked-range.ts'
 import type { DecodingMessage } from '../decoding.ts'
 import type { FilterMessage, RecordFilter } from '../filter.ts'
@@ -7,62 +11,85 @@ import type { OffsetList } from '../../../base/collections/offset-list.ts'
 import type { PartitionName, Selection } from '../record-pass.ts'
 import type { OutputJob, ReadRange } from './cut.ts'
 
-/** A larger batch, stored or decompressed, is left to the command, so that only one thread needs memory for it. */
+/**
+ * The largest batch, stored or decompressed, that a worker reads. A larger one is left to the
+ * command, so that only one thread needs memory for it.
+ */
 export const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
-/** What holds for many pieces. */
+/** The selection, the decoders and the output, which many pieces share. */
 export interface PieceJob {
   readonly selection: Selection
   readonly filter: FilterMessage | undefined
   readonly decoding: DecodingMessage | undefined
-  /** Without it, the job is to find the ranges that hold no selected record. */
+  /**
+   * The output to make. If it is undefined, the job is a search, which finds the ranges that have
+   * no selected record.
+   */
   readonly output: OutputJob | undefined
 }
 
-/** The batches of a partition that begin from one position on, and before another. */
+/**
+ * The batches of a partition that begin at or after `from`, and before `to`. If `to` is undefined,
+ * they reach to the log end.
+ */
 export interface Piece {
   readonly partition: PartitionName & { readonly dir: string; readonly form: InternalForm }
   readonly from: LogPosition
   readonly to: LogPosition | undefined
-  /** It ends its partition. */
+  /** Whether the piece ends its partition. */
   readonly isLast: boolean
-  /** The offsets of the pass, if the piece is all of it. */
+  /**
+   * The start offset of the command's pass. It and `endOffset` are present only if the piece is a
+   * whole partition.
+   */
   readonly startOffset?: bigint
   readonly endOffset?: bigint | undefined
+  /** The offsets of the only records to deliver, as for `--latest-per-key`. */
   readonly chosen?: OffsetList | undefined
 }
 
-/** A job that is serialized once, because its schemas and types can be large. */
+/**
+ * A `PieceJob` in shared memory. It is serialized only once, because its schemas and types can be
+ * large.
+ */
 export interface SharedJob {
   readonly id: number
   readonly kind: OutputJob['kind'] | 'search'
   readonly bytes: Uint8Array
 }
 
-/** What a worker needs to make one piece. */
+/** Everything that a worker needs to process one piece. */
 export interface OrderMessage {
   readonly job: SharedJob
   readonly piece: Piece
-  /** That of `pieceSize` in the command's thread. */
+  /** The value of `pieceSize.bytes` in the command's thread. */
   readonly pieceBytes: number
-  /** The output goes here. Memory that changes its thread would make V8 collect garbage after every few pieces. */
+  /**
+   * The buffer for the output; undefined if the job writes no bytes. It is shared, because
+   * transferring memory between threads would make V8 collect garbage after every few pieces.
+   */
   readonly memory: SharedArrayBuffer | undefined
 }
 
 export interface PieceResult {
-  /** A job with output has one range. */
+  /** The ranges that the command may skip. A job with output has exactly one. */
   readonly ranges: readonly ReadRange[]
   readonly outputBytes: number
   readonly records: number
   readonly facts?: unknown
 }
 
-/** Ends the work on a piece, which the command then reads itself. */
+/** Abandons the work on a piece in a worker. The command then reads that piece itself. */
 export function giveUp(): never {
   throw new RangeError('the piece is left to the command')
 }
 
-/** It changes whenever a record shows the filter or the decoders something new. */
+/**
+ * Returns a string that changes whenever a record adds a finding to the filter or the decoders. A
+ * finding is a fact that the command's notes depend on, so a worker gives up a piece that changes
+ * it.
+ */
 export function findingsVersion(
   filter: RecordFilter | undefined,
   decoding: DecodingMessage | undefined,

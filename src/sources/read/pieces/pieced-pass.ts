@@ -1,3 +1,9 @@
+/**
+ * The command's side of reading one partition in pieces, which are byte ranges that worker threads
+ * read ahead (sources/read/pieces/pieces.ts). It wraps the pass over the partition, which is the
+ * one ordered walk over its records. At each cut, the event before a piece, it either skips what a
+ * worker has done or lets the pass read on.
+ */
 import { comparePositions } from '../../scan/walked-range.ts'
 import type { ReadEvent, SourcePass } from '../record-pass.ts'
 import type { RecordWindow } from '../record-window.ts'
@@ -7,30 +13,46 @@ import type { PlannedPiece } from './plan.ts'
 import { endCodecThreads, madePiece, type Order, type PiecePool } from './pool.ts'
 import type { PieceQueue } from './queue.ts'
 
+/** An event without content, after which the consumer simply asks for the next one. */
 const NOTHING_PASSED: ReadEvent = { kind: 'passed', bytes: 0 }
-/** A search that passes less of a piece is not worth a worker's time. */
+/** The share of a piece that a worker's search must let the command skip to count as useful. */
 const USEFUL_SHARE = 1 / 4
 
 export interface PiecedPassOptions {
   readonly pool: PiecePool
   readonly queue: PieceQueue
   readonly output: PieceOutput | undefined
-  /** The pass reads the batch that reaches this offset itself, because damage right after it is judged by it. */
+  /**
+   * The end offset of the command's selection. The pass itself reads the batch that reaches it,
+   * because damage right after that batch is judged by comparison with it.
+   */
   readonly endOffset: bigint | undefined
-  /** These two call the queue. */
+  /**
+   * Moves the queue to the piece at a cut, and returns that piece. `order` then asks the workers
+   * for it and for the following ones.
+   */
   readonly advance: (cut: Cut) => PlannedPiece | undefined
   readonly order: (cut: Cut) => ReturnType<PieceQueue['order']>
   readonly onDone: (piece: PlannedPiece) => void
 }
 
-/** A pass with cuts, which takes the results of workers where it can. */
+/**
+ * A pass that takes the results of workers where it can, and otherwise delivers the events of the
+ * pass that it wraps.
+ */
 export class PiecedPass implements SourcePass {
   readonly #pass: SourcePass
   readonly #options: PiecedPassOptions
   #piece: PlannedPiece | undefined
-  /** The ranges of that piece which hold no selected record, and are still to be passed. */
+  /**
+   * The ranges of the current piece in which a worker's search has found no selected record, and
+   * that are still to be skipped.
+   */
   #ranges: ReadRange[] = []
-  /** The reader sees a cut first, because its job may depend on it. */
+  /**
+   * A cut that was delivered and not yet acted on. The consumer sees a cut first, because its job
+   * may depend on it.
+   */
   #cut: Cut | undefined
   #isClosed = false
 
@@ -56,16 +78,20 @@ export class PiecedPass implements SourcePass {
   }
 
   refresh(): void {
-    // A pass that follows has no pieces.
+    // A pass that follows the log has no pieces, so there is nothing to refresh.
   }
 
   close(): void {
     this.#isClosed = true
-    // The passes of one output share their queue.
+    // The passes of one output share their queue, so only a pass without an output closes it.
     if (this.#options.output === undefined) this.#options.queue.close()
     this.#pass.close()
   }
 
+  /**
+   * Handles an event of the wrapped pass. A cut either lies inside the current piece, at a range to
+   * skip, or ends that piece.
+   */
   #seen(event: ReadEvent | undefined): ReturnType<SourcePass['next']> {
     if (event !== undefined && event.kind !== 'cut') return event
     const piece = this.#piece
@@ -78,6 +104,7 @@ export class PiecedPass implements SourcePass {
     return (this.#cut = event)
   }
 
+  /** Begins the piece at a cut, and waits for its result if a worker has started on it. */
   #begin(cut: Cut): ReadEvent | Promise<ReadEvent> {
     const { pool, advance, order } = this.#options
     const piece = (this.#piece = advance(cut))
@@ -94,7 +121,10 @@ export class PiecedPass implements SourcePass {
     })
   }
 
-  /** Undefined if the result is of no use. */
+  /**
+   * Applies a worker's result at a cut, and returns the event for it; undefined if the result is of
+   * no use.
+   */
   #take(cut: Cut, piece: PlannedPiece, order: Order, result: PieceResult): ReadEvent | undefined {
     const { output, endOffset = Infinity } = this.#options
     const ranges = result.ranges.filter(({ nextOffset }) => nextOffset < endOffset)

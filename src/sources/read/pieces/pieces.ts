@@ -1,3 +1,28 @@
+/**
+ * Reads large partitions on several threads, with a result that does not depend on their number.
+ *
+ * A piece is a byte range of a partition's `.log` files. sources/read/pieces/plan.ts divides a
+ * partition into pieces by its files alone. The command still makes its one pass over the
+ * partition, the ordered walk in which every decision is made. Worker threads only work ahead of
+ * that pass:
+ *
+ * 1. The command gives the workers orders for the pieces ahead of it. Each order names a job, which
+ *    has the selection, the filter, the decoders and the output to make.
+ * 2. A worker reads its piece and makes the output, such as printed lines, a Parquet row group or a
+ *    count. If the job has no output, it is a search, and the worker finds the ranges without a
+ *    selected record.
+ * 3. Before each piece, the command's pass stops and emits a cut (sources/read/pieces/cut.ts). If
+ *    the worker's result is usable, the pass takes it and skips the range. Otherwise it just reads
+ *    on.
+ *
+ * A worker decides nothing. It gives up a piece at any note, error or new finding of the filter or
+ * the decoders, so all messages come from the command, in order. It guesses the outcomes of
+ * transactions from the indexes, and opens files by name. The pass skips a range only after it has
+ * confirmed those guesses, and that the files are the same.
+ *
+ * Cuts are made even without workers, because Parquet's row groups and gzip's blocks end there. A
+ * pass that follows the log has no pieces.
+ */
 import type { DecodingMessage } from '../decoding.ts'
 import type { InternalForm } from '../filtered-source.ts'
 import type { SourcePass, SourceSelection } from '../record-pass.ts'
@@ -12,14 +37,14 @@ import { PieceQueue } from './queue.ts'
 import { WholePartitions } from './whole-partitions.ts'
 
 export interface PiecesOptions extends PiecePoolOptions {
-  /** All stored partitions. */
+  /** The sources of all stored partitions that the command reads. */
   readonly sources: readonly RecordSource[]
-  /** That of the command's selection. */
+  /** The end offset of the command's selection. */
   readonly endOffset: bigint | undefined
   readonly formOf: (source: RecordSource) => InternalForm
 }
 
-/** What the passes of one reader share. */
+/** The queue and the current job that the passes of one consumer share. */
 interface Reader {
   readonly output: PieceOutput | undefined
   readonly queue: PieceQueue
@@ -30,7 +55,7 @@ interface Reader {
   }
 }
 
-/** Wraps the sources of a search so that workers read ahead of their passes. Close it. */
+/** Wraps the sources of a read so that workers read ahead of their passes. Close it. */
 export class Pieces {
   readonly #options: PiecesOptions
   readonly #pool: PiecePool
@@ -44,7 +69,11 @@ export class Pieces {
     this.#size = new JobSize(() => sizeOfSources(options.sources) ?? 0)
   }
 
-  /** For decoded sources. The workers make the reader's output, or else find the ranges that its filter can pass. */
+  /**
+   * Wraps decoded sources. The workers make the consumer's output or, if it has none for them, find
+   * the ranges that the filter lets the pass skip. Without `decoding`, the decoders cannot run in a
+   * worker, and the sources stay as they are.
+   */
   selected(
     sources: readonly RecordSource[],
     decoding: DecodingMessage | undefined,
@@ -52,12 +81,18 @@ export class Pieces {
     return decoding === undefined ? sources : this.#wrap(sources, decoding)
   }
 
-  /** For stored sources. The workers find the ranges that a filter can pass, where {@link selected} is not at work. */
+  /**
+   * Wraps stored sources. The workers find the ranges that a filter lets the pass skip, unless
+   * {@link selected} already handles that pass.
+   */
   searched(sources: readonly RecordSource[]): readonly RecordSource[] {
     return this.#wrap(sources, undefined)
   }
 
-  /** For stored sources, each of which is one piece of a job. */
+  /**
+   * Wraps stored sources so that each partition is a single piece of the job `output`. The first
+   * passes of `--latest-per-key` use this.
+   */
   readonly whole = (
     sources: readonly RecordSource[],
     output: OutputJob,
@@ -140,7 +175,10 @@ export class Pieces {
     )
   }
 
-  /** An output takes one partition after the other, whereas other passes may be open at the same time. */
+  /**
+   * Returns the state for a pass. An output reads one partition after the other, so its passes
+   * share a queue. Other passes may be open at the same time, so each gets its own.
+   */
   #readerOf(output: PieceOutput | undefined): Reader {
     if (output === undefined) return { output, queue: new PieceQueue(this.#pool) }
     if (this.#reader?.output === output) return this.#reader
@@ -148,6 +186,10 @@ export class Pieces {
     return (this.#reader = { output, queue: new PieceQueue(this.#pool) })
   }
 
+  /**
+   * Returns the job for a consumer's next orders, which is serialized anew when the output or the
+   * findings have changed; undefined if the workers have nothing to do.
+   */
   #jobOf(
     reader: Reader,
     selection: SourceSelection,
@@ -177,7 +219,10 @@ export class Pieces {
   }
 }
 
-/** The pieces from a cut on, and those of the later partitions if it is known where their passes will begin. */
+/**
+ * Yields the pieces from a cut on, and then those of the later partitions if it is known where
+ * their passes will begin.
+ */
 function* piecesFrom(
   sources: readonly RecordSource[],
   index: number,

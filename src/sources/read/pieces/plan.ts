@@ -1,4 +1,9 @@
-/** Divides a partition into pieces. The cuts depend on the files alone, and a badly placed one costs only time. */
+/**
+ * Divides a partition into pieces, the byte ranges that worker threads read ahead of a command
+ * (sources/read/pieces/pieces.ts). It samples the compression ratio, so that the pieces have about
+ * the same decompressed size. The boundaries depend on the files alone, and a badly placed one
+ * costs only time.
+ */
 import { join } from 'node:path'
 import { memoized } from '../../../base/collections/memoized.ts'
 import { KafkatsError } from '../../../base/errors.ts'
@@ -17,12 +22,19 @@ import type { RecordSource } from '../record-source.ts'
 import { pieceSize } from './cut.ts'
 import { MAX_BATCH_BYTES } from './job.ts'
 
-/** A record counts at least so many bytes, so that a large piece fits into one row group of Parquet. */
+/**
+ * The minimum size that a record counts as, so that a full-sized piece fits into one row group of
+ * Parquet.
+ */
 const RECORD_BYTES = 180
+/** The stored size of one sample. */
 const SAMPLE_BYTES = 32 * 1024
-/** One sample stands for so many bytes of a segment. */
+/** The number of bytes of a segment for which one sample is taken. */
 const SAMPLED_BYTES = 128 * 1024 * 1024
-/** Less than this share of a large piece is read sooner than it is handed over. */
+/**
+ * The size of a small piece, as a share of a full-sized one. The command reads so little sooner
+ * than it hands it to a worker.
+ */
 const SMALL_SHARE = 1 / 128
 
 export interface PlannedPiece {
@@ -30,22 +42,30 @@ export interface PlannedPiece {
   readonly from: LogPosition
   readonly to: LogPosition
   readonly isLast: boolean
+  /** Whether the piece is too small for a worker. */
   readonly isSmall: boolean
-  /** As it is stored. */
+  /** The stored size of the piece. */
   readonly sizeInBytes: number
-  /** About how many bytes its records have. */
+  /** The estimated decompressed size of the piece's records. */
   readonly recordBytes: number
 }
 
+/** The sizing of the pieces. `recordBytes` is the decompressed size to aim for. */
 export interface PlanOptions {
   readonly recordBytes: number
-  /** The first piece is a small one, because the notes of a search need the first records. */
+  /**
+   * Whether the first piece is a small one, which the command reads itself, because the notes of a
+   * search need the first records.
+   */
   readonly beginsSmall?: boolean
-  /** The job decompresses nothing, so the stored bytes count. */
+  /** Whether the job decompresses nothing, so that the stored size counts. */
   readonly readsHeaders?: boolean
 }
 
-/** The pieces from a position on, or from the first segment. Small segments share one. */
+/**
+ * Yields the pieces from `start` on, or from the first segment. Small segments share a piece. A
+ * source that is no directory has none.
+ */
 export function* planPieces(
   source: RecordSource,
   start: LogPosition | undefined,
@@ -97,14 +117,17 @@ function logsOf({ folder, segment: only }: RecordSource, from: bigint): LogFile[
 }
 
 interface Sample {
-  /** How many bytes of records a stored byte holds. */
+  /** The number of decompressed bytes per stored byte. */
   readonly growth: number
   readonly batchBytes: number
 }
 
 const NO_SAMPLE: Sample = { growth: 1, batchBytes: 0 }
 
-/** The sample lies in the middle of the nth part of a segment, because a producer's first batches are smaller than its later ones. */
+/**
+ * Samples the nth part of a segment. The sample lies in the middle of that part, because a
+ * producer's first batches are smaller than its later ones.
+ */
 function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): Sample {
   const to = Math.min(size, (n + 1) * SAMPLED_BYTES)
   const from = Math.floor((n * SAMPLED_BYTES + to) / 2)
@@ -113,7 +136,7 @@ function sampleOf(fs: FileSystem, { segment, path, size }: LogFile, n: number): 
     file = fs.open(path, 'read')
     return sampleAt(file, findStart(file, segment, { from, to, end: size }) ?? 0)
   } catch (error) {
-    // The pass reports what cannot be read, if it gets there.
+    // The read itself reports bytes that cannot be read, if it gets there.
     if (error instanceof KafkatsError) return NO_SAMPLE
     throw error
   } finally {

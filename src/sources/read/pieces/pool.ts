@@ -1,3 +1,7 @@
+/**
+ * Manages the worker threads that read pieces, which are byte ranges of a partition
+ * (sources/read/pieces/pieces.ts). An order is the request to process one piece.
+ */
 import type * as V8 from 'node:v8'
 import { nodeRequire } from '../../../base/platform/packaged-files.ts'
 import { allowedThreads } from '../../../base/platform/thread-budget.ts'
@@ -7,39 +11,63 @@ import { type MadePiece, pieceSize } from './cut.ts'
 import type { OrderMessage, Piece, PieceJob, PieceResult, SharedJob } from './job.ts'
 import { usefulWorkers } from './job-size.ts'
 
-/** A piece with more output is given up. Untouched pages cost nothing. */
+/**
+ * The size of the buffer for one piece's output. A piece with more output is left to the command.
+ * Untouched pages cost no memory.
+ */
 const MAX_OUTPUT_BYTES = 20 * 1024 * 1024
-/** The output of each order waits in memory for its turn. */
+/**
+ * The number of open orders for each thread. It is small because the output of each order waits in
+ * memory for its turn.
+ */
 const ORDERS_PER_THREAD = { piece: 3, parquet: 2 } as const
 
-/** The memory of closed pools. V8 does not count shared memory, and so may collect it only after many more exports. */
+/**
+ * The output buffers of closed pools, for reuse. V8 does not count shared memory, and so may
+ * collect it only after many more exports.
+ */
 const leftMemory: WeakRef<SharedArrayBuffer>[] = []
 
-/** A piece that the threads were asked for. */
+/** A piece that the workers were asked to process. */
 export interface Order {
   readonly message: OrderMessage
-  /** Each piece is a list of one task, because the command may give up its orders in any order. */
+  /**
+   * The order's task. Each order is a task list of its own, because the command may cancel its
+   * orders in any sequence.
+   */
   readonly task: TaskList<PieceResult>
-  /** The command needs neither the result nor the memory any more. */
+  /** Whether the command needs neither the result nor the output buffer any more. */
   isReleased: boolean
 }
 
 export interface PiecePoolOptions {
-  /** With the command's own. If they are given, they start whatever the size of the job. */
+  /**
+   * The number of threads, including the command's own. If it is given, they start whatever the
+   * size of the job.
+   */
   readonly threads?: number | undefined
-  /** The pieces become row groups, of which each takes much memory until it is written. */
+  /**
+   * Whether the pieces become Parquet row groups, each of which takes much memory until it is
+   * written.
+   */
   readonly isParquet?: boolean | undefined
 }
 
-/** Decides how many workers make pieces and which pieces the command keeps, and lends out the memory for their output. Close it. */
+/**
+ * Decides how many workers run and which pieces the command reads itself, and lends out the buffers
+ * for the workers' output. Close it.
+ */
 export class PiecePool {
   readonly #threads: number | undefined
   readonly #job: 'parquet' | 'piece'
   readonly #workers: WorkAhead
   readonly #allMemory: SharedArrayBuffer[] = []
-  /** The memory of released orders, which is free as soon as no worker is in their task. */
+  /** The buffers of released orders. Each is free as soon as no worker is running its task. */
   readonly #released: { readonly memory: SharedArrayBuffer; readonly task: Order['task'] }[] = []
-  /** How many workers the job could use when it was last asked, whether or not they started. */
+  /**
+   * The number of workers that the job could use at the last call of `growFor`, whether or not they
+   * were started.
+   */
   #wantedCount = 0
   #lastId = 0
   #isClosed = false
@@ -50,33 +78,34 @@ export class PiecePool {
     this.#workers = new WorkAhead(this.#job)
   }
 
-  /** How many orders keep all threads busy; 0 without a worker. */
+  /** The number of orders that keep all threads busy; 0 without a worker. */
   get capacity(): number {
     const { workerCount } = this.#workers
     return workerCount === 0 ? 0 : ORDERS_PER_THREAD[this.#job] * (workerCount + 1)
   }
 
-  /** Starts the workers that a job with so many bytes of records lacks. */
+  /** Starts more workers if a job with this many decompressed bytes can use them. */
   growFor(recordBytes: number): void {
     const threads = this.#threads
     const wanted = threads ?? usefulWorkers(recordBytes)
     if (wanted <= this.#wantedCount || this.#isClosed) return
     const room = (): number => allowedThreads(this.#job, threads) - 1
-    // The threads of the codecs start sooner, and may have taken the whole budget.
+    // The threads of the codec pool start sooner, and may have taken the whole thread budget.
     if (this.#wantedCount === 0 && room() === 0) endCodecThreads()
     this.#workers.start(Math.min(wanted - this.#wantedCount, room()))
     this.#wantedCount = wanted
   }
 
+  /** Serializes a job into shared memory, for any number of orders. */
   share(job: PieceJob): SharedJob {
-    // A job without workers need not load the module.
+    // `node:v8` is loaded only here, because a job without workers does not need it.
     const serialized = (nodeRequire('node:v8') as typeof V8).serialize(job)
     const bytes = new Uint8Array(new SharedArrayBuffer(serialized.length))
     bytes.set(serialized)
     return { id: ++this.#lastId, kind: job.output?.kind ?? 'search', bytes }
   }
 
-  /** Release what it returns. */
+  /** Submits a piece to the workers. The caller must {@link release} the order. */
   order(job: SharedJob, piece: Piece): Order {
     const hasOutput = job.kind === 'print' || job.kind === 'export'
     const memory = hasOutput ? this.#freeMemory() : undefined
@@ -85,10 +114,13 @@ export class PiecePool {
   }
 
   /**
-   * The result of an order, or undefined if no worker has begun it, so that the command has to read the piece.
+   * Returns the result of an order, or undefined if no worker has begun it, in which case the
+   * command has to read the piece.
    *
-   * A command that is not behind the workers also keeps a later piece for itself. The pieces before that one are begun already, so
-   * they are done by the time that it has read its own. If it still has to wait, it keeps a second one.
+   * If the command is not behind the workers, it also withdraws a later order, to read that piece
+   * itself. The pieces before that one are already begun, so they are done by the time that it has
+   * read its own. If it still has to wait, it withdraws a second order.
+   * @param later the orders of the following pieces
    */
   resultOf(order: Order, later: readonly Order[]): Promise<PieceResult | undefined> | undefined {
     this.#withdraw(order)
@@ -128,12 +160,16 @@ export class PiecePool {
   }
 }
 
-/** The workers run the codecs too, so further threads would only take memory. */
+/**
+ * Stops the threads of the codec pool. The workers decompress their own pieces, so those threads
+ * would only take memory.
+ */
 export function endCodecThreads(): void {
   codecPool.finish()
   codecPool.close()
 }
 
+/** Returns the event for a worker's result. Its bytes are a view of the order's buffer. */
 export function madePiece(
   { message: { memory } }: Order,
   { outputBytes, records, facts }: PieceResult,

@@ -1,3 +1,8 @@
+/**
+ * Keeps worker threads supplied with the pieces ahead of a command's read. A piece is a byte range
+ * of a partition, an order asks a worker to process one, and a cut is the point between two pieces
+ * (sources/read/pieces/pieces.ts).
+ */
 import { comparePositions } from '../../scan/walked-range.ts'
 import type { RecordSource } from '../record-source.ts'
 import type { Cut } from './cut.ts'
@@ -5,19 +10,26 @@ import type { Piece, SharedJob } from './job.ts'
 import type { PlannedPiece } from './plan.ts'
 import type { Order, PiecePool } from './pool.ts'
 
-/** After so many useless results in a row, only one piece in {@link TRIAL_INTERVAL} is ordered. */
+/**
+ * After this many useless results in a row, only one piece in {@link PROBE_INTERVAL} is ordered,
+ * until a result is useful again.
+ */
 const MAX_MISSES = 8
 const TRIAL_INTERVAL = 16
-/** Pieces without an order may make the queue so many times as long. */
+/**
+ * The maximum length of the queue, as a multiple of the pool's capacity. Pieces without an order
+ * make it longer than that capacity.
+ */
 const MAX_LENGTH_FACTOR = 4
 
 interface Entry {
   readonly piece: PlannedPiece
+  /** Whether the piece is worth an order. */
   readonly isWanted: boolean
   order?: Order | undefined
 }
 
-/** The piece that a reader is in, and the following ones, which the workers were asked for. */
+/** The piece that the read is in, followed by the next pieces, with their orders. */
 export class PieceQueue {
   readonly #pool: PiecePool
   readonly #entries: Entry[] = []
@@ -32,9 +44,11 @@ export class PieceQueue {
   }
 
   /**
-   * Moves on to the piece that a cut lies in; undefined beyond the last one.
-   * @param scale the size that the reader now wants for its pieces
-   * @param plan gives the pieces from that cut on, if they were not foreseen
+   * Moves on to the piece that a cut lies in, and returns it; undefined beyond the partition's last
+   * piece.
+   * @param scale the size that the consumer wants for its pieces by now
+   * @param plan returns the pieces from that cut on. It is called if the queued pieces do not fit
+   * the cut or the scale.
    */
   advance(
     source: RecordSource,
@@ -61,8 +75,10 @@ export class PieceQueue {
   }
 
   /**
-   * Orders what the threads have room for, and takes back the orders of another job.
-   * @param keepsCurrent the reader takes the records of the piece that it is in
+   * Orders as many pieces as the threads have room for, and cancels the orders of any other job.
+   * Returns the order of the current piece, if any, and those of the later ones.
+   * @param keepsCurrent whether the consumer needs the records of the current piece, which then
+   * gets no order
    */
   order(
     job: SharedJob | undefined,
@@ -91,7 +107,7 @@ export class PieceQueue {
     }
   }
 
-  /** Tells whether a worker's result has saved the reader its work. */
+  /** Records whether a worker's result has saved the command any work. */
   count(isUseful: boolean): void {
     this.#missCount = isUseful ? 0 : this.#missCount + 1
   }

@@ -1,3 +1,8 @@
+/**
+ * Reads pieces, which are byte ranges of a partition, in a worker thread
+ * (sources/read/pieces/pieces.ts). It presents each piece as a `PartitionSource`, so that the
+ * output code runs unchanged. Wherever it calls `giveUp`, the command reads the piece itself.
+ */
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../../base/bytes/limits.ts'
 import { closeAfter } from '../../../base/close-after.ts'
@@ -29,8 +34,9 @@ import { BatchMarks } from './batch-marks.ts'
 import { giveUp, MAX_BATCH_BYTES, type Piece } from './job.ts'
 
 /**
- * Reads pieces of one partition in rising order, with the walk and the pass that the command uses. It keeps the walk, because a new
- * one costs time for each file of the directory. Close it, at the latest after an error.
+ * Reads pieces of one partition in rising order, with the same `PartitionWalk` and `ListingPass`
+ * that the command uses. It keeps the walk between pieces, because a new one costs time for each
+ * file of the directory. Close it, at the latest after an error.
  */
 export class PieceReader {
   readonly #folder: PartitionPath
@@ -39,13 +45,20 @@ export class PieceReader {
   readonly #bases: readonly bigint[]
   readonly #walk: PartitionWalk
   #aborts: IndexedAborts | undefined
-  /** No index lists the open transactions that the default isolation leaves out. They are usually in the piece that ends a log. */
+  /**
+   * The scan for markers, which is used only for the last piece under the default isolation. That
+   * isolation leaves out open transactions, which no index lists, and they are usually in the piece
+   * that ends a log.
+   */
   #lookahead: TransactionLookahead | undefined
   #piece: Piece
   #marks: BatchMarks | undefined
   #needsOutcomes = false
   #maxBatchBytes = 0
-  /** The transaction indexes give a guess, which the command checks for each batch. */
+  /**
+   * The outcomes as the worker guesses them from the transaction indexes. The command checks the
+   * guess for each batch.
+   */
   readonly #transactions: Transactions = {
     lastStableOffset: MAX_INT64,
     doubts: [],
@@ -72,13 +85,21 @@ export class PieceReader {
     })
   }
 
+  /**
+   * Whether a piece lies further on in the same partition, so that this reader's walk can be
+   * reused.
+   */
   canContinueWith({ partition, from, startOffset }: Piece): boolean {
     const { to } = this.#piece
     const isLater = to !== undefined && comparePositions(from, to) >= 0
     return partition.dir === this.#folder.dir && isLater && startOffset === undefined
   }
 
-  /** The source can be opened once, and the marks then get its batches. */
+  /**
+   * Moves to a piece, and returns a source for it that can be opened once. `marks` then records the
+   * batches that are read.
+   * @param keepsAll whether `marks` keeps every batch, as a search needs it
+   */
   read(piece: Piece, keepsAll: boolean): { source: RecordSource; marks: BatchMarks } {
     this.#piece = piece
     if (piece.startOffset === undefined) this.#moveTo(piece)
@@ -110,6 +131,10 @@ export class PieceReader {
     return (this.#aborts ??= new IndexedAborts(this.#context, MAX_INT64)).isAborted(batch)
   }
 
+  /**
+   * Moves the walk to the first batch of a piece. A piece begins at an arbitrary byte, so that
+   * batch has to be searched for.
+   */
   #moveTo({ from: { segment, position: from }, to }: Piece): void {
     if (!this.#bases.includes(segment)) giveUp()
     if (from === 0) return this.#walk.moveTo({ segment, position: 0 }, segment)
@@ -163,7 +188,8 @@ export class PieceReader {
     if (batch.sizeInBytes > this.#maxBatchBytes || !Number.isSafeInteger(nextOffset)) giveUp()
     const { endOffset } = this.#piece
     if (endOffset !== undefined && nextOffset > endOffset) {
-      // The command can pass only whole batches.
+      // The command can skip only whole batches, so the piece is given up if the selection ends
+      // inside one.
       if (batch.magic < MAGIC_VALUE_V2 || batch.baseOffset < endOffset) giveUp()
       return
     }

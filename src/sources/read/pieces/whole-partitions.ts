@@ -1,3 +1,9 @@
+/**
+ * Lets worker threads process whole partitions ahead of the command, for jobs that cannot be
+ * divided, such as the first pass of `--latest-per-key`. Each partition is a single piece, and an
+ * order asks a worker to process it. A pass is the command's own ordered walk over a partition, and
+ * a cut is the event at which it can skip a piece (sources/read/pieces/pieces.ts).
+ */
 import { closeAfter } from '../../../base/close-after.ts'
 import type { ReadEvent, SourcePass, SourceSelection } from '../record-pass.ts'
 import { folderSource, type RecordSource } from '../record-source.ts'
@@ -6,15 +12,15 @@ import type { PieceResult } from './job.ts'
 import { madePiece, type Order, type PiecePool } from './pool.ts'
 
 /**
- * Makes each partition one piece. A worker reads it as it is ahead of its turn, but the answer has
- * to be that of its turn. So the result counts only if a pass that is opened then has no other
- * records. Close it.
+ * Orders the next partitions from the workers, and hands out their results. A worker reads a
+ * partition as it is before its turn, but the answer must describe it as it is at its turn. A
+ * result therefore counts only if a pass that is opened then finds no other records. Close it.
  */
 export class WholePartitions {
   readonly #sources: readonly RecordSource[]
   readonly #pool: PiecePool
   readonly #order: (source: RecordSource, selection: SourceSelection, cut: Cut) => Order
-  /** By the index of the source. */
+  /** The open orders, by the index of their source. */
   readonly #orders = new Map<number, Order>()
   #orderedCount = 0
   #isClosed = false
@@ -29,7 +35,10 @@ export class WholePartitions {
     this.#order = order
   }
 
-  /** Undefined if the source has to be opened as usual. All calls must have the same selection. */
+  /**
+   * Returns a pass that delivers a worker's result for the source at `index`; undefined if the
+   * source has to be opened as usual. All calls must have the same selection.
+   */
   async open(index: number, selection: SourceSelection): Promise<SourcePass | undefined> {
     this.#orderedCount = Math.max(this.#orderedCount, index)
     while (this.#orderedCount < Math.min(index + this.#pool.capacity, this.#sources.length))
@@ -49,8 +58,9 @@ export class WholePartitions {
   }
 
   /**
-   * Only a pass knows the offsets at which it begins and ends. This one has a source of its own,
-   * because the passes of a source keep its first listing.
+   * Orders a partition from the workers. It opens a pass briefly, because only a pass knows the
+   * offsets at which it begins and ends. That pass gets a source of its own, because the passes of
+   * one source all keep its first listing of the directory.
    */
   async #orderAhead(index: number, selection: SourceSelection): Promise<void> {
     const source = this.#sources[index]
@@ -61,14 +71,17 @@ export class WholePartitions {
       const cut = await nextAfterNotes(pass, [])
       if (cut?.kind === 'cut') this.#orders.set(index, this.#order(source, selection, cut))
     } catch {
-      // The error comes again when the source is opened in its turn.
+      // The error occurs again, and is reported, when the source is opened in its turn.
     } finally {
       pass?.close()
     }
   }
 }
 
-/** All events of a pass, with a worker's result in place of its records; undefined if they differ. */
+/**
+ * Returns all events of a pass, with a worker's result in place of its records; undefined if the
+ * pass has other records than the worker has read.
+ */
 async function eventsWith(
   pass: SourcePass,
   order: Order,
@@ -82,7 +95,10 @@ async function eventsWith(
   return (await nextAfterNotes(pass, events)) === undefined ? events : undefined
 }
 
-/** Adds the events that bring neither records nor damage to a list, and returns the next one. */
+/**
+ * Returns the next event of a pass that brings records, damage or a cut. The events before it are
+ * added to `notes`.
+ */
 async function nextAfterNotes(
   pass: SourcePass,
   notes: ReadEvent[],

@@ -1,3 +1,9 @@
+/**
+ * Compiles one comparison of `--where`, such as `amount > 10`, into a test of a field of a JSON
+ * value. The operand is the value that the user has written. The rules are lenient about types,
+ * because numbers and times are often stored as strings. docs/reference/conditions.md describes
+ * them.
+ */
 import { compareDecimals, type Decimal, parseDecimal } from '../../../base/text/decimal-order.ts'
 import { type JsonField, WantedString } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
@@ -5,30 +11,43 @@ import type { Comparison, Operand } from './condition-syntax.ts'
 import type { CurrentType } from '../field-type.ts'
 import { nanosOfCount, parseNanos, type TimeType } from '../time-type.ts'
 
+/** Matches the beginning of a date, a time or a version, such as `2026-01` or `1.2.3`. */
 export const DATE_OR_VERSION = /^\d+(?:[-/:T_]|\.\d+[.-])/
-/** JSON writes no number like this, so the zeros of `0042` and the plus of `+4930` are part of an id. */
+/**
+ * Matches a number that JSON would not write like this. The zeros of `0042` and the plus of `+4930`
+ * show that it is an id.
+ */
 export const NUMERIC_ID = /^(?:\+|-?0\d)/
 export const BOOLEAN = /^(?:true|false)$/i
-/** JSON has infinite numbers as the strings `Infinity` and `-Infinity`, and the CSV of pandas, DuckDB and R as `inf` or `Inf`. */
+/**
+ * Matches an infinite number. JSON has them as the strings `Infinity` and `-Infinity`, and the CSV
+ * of pandas, DuckDB and R as `inf` or `Inf`.
+ */
 export const INFINITE = /^[+-]?[Ii]nf(?:inity)?$/
 const INTEGER = /^-?\d+$/
 const PROTOBUF_TIMESTAMP = /^\{(?:"seconds":(-?\d+),?)?(?:"nanos":(-?\d+))?\}$/
 const WORDS = ['true', 'false', 'null'] as const
-/** Any number of this many digits survives as a double. */
+/** Any decimal number of this many digits survives a round trip through a double. */
 const DOUBLE_KEEPS_DIGITS = 15
 /** Some programs print each double with this many digits, and so write 9.99 as 9.9900000000000002. */
 const DOUBLE_PRINTS_DIGITS = 17
 
-/** An operand with what it stands for besides its text. */
+/**
+ * An operand with the meanings that it has besides its text. `number` is NaN and `decimal`
+ * undefined if it is no number.
+ */
 interface Value {
   readonly text: string
   readonly word: (typeof WORDS)[number] | undefined
   readonly decimal: Decimal | undefined
   readonly number: number
-  /** A string equals it only if it has the same characters. */
+  /**
+   * Whether the operand is a numeric id, which a string equals only if it has the same characters.
+   */
   readonly isId: boolean
 }
 
+/** A function that lowers the letter case with `--ignore-case`, and otherwise changes nothing. */
 type Fold = (text: string) => string
 
 function valueOf({ text, isQuoted }: Operand, fold: Fold): Value {
@@ -42,7 +61,10 @@ function valueOf({ text, isQuoted }: Operand, fold: Fold): Value {
   }
 }
 
-/** Whether only a string with just this text equals the operand. */
+/**
+ * Whether the operand is only a text, and no number, boolean or null, so that only a string with
+ * this text equals it.
+ */
 export function isOnlyText(operand: Operand): boolean {
   const { word, decimal } = valueOf(operand, String)
   return word === undefined && decimal === undefined
@@ -63,8 +85,10 @@ export function isTime({ text }: Operand): boolean {
 }
 
 /**
- * Returns a test of what the field holds at the time of each call.
- * @param type of the field; where that is a time, it is compared as one with operands that are times
+ * Returns a function that tests the current content of `field`, which changes with each value that
+ * is read.
+ * @param type returns the field's type in the schema. A field with a time type is compared as a
+ * time with operands that are times.
  */
 export function comparisonTest(
   comparison: Comparison,
@@ -86,7 +110,10 @@ export function comparisonTest(
   }
 }
 
-/** Compares a string with an operand as times if both are dates, or both are times of day. */
+/**
+ * Returns the test for a field without a schema. It compares a string with an operand as times if
+ * both are dates, or both are times of day, and otherwise falls back to `asJson`.
+ */
 function timestampTest(
   comparison: Comparison,
   field: JsonField,
@@ -118,7 +145,7 @@ function timestampTest(
   }
 }
 
-/** Undefined if no operand is a time of this kind. */
+/** Returns a test of a time in nanoseconds; undefined if no operand is a time of this kind. */
 function findTimeTest(
   comparison: Comparison,
   kind: TimeType['kind'],
@@ -144,6 +171,10 @@ function findTimeTest(
   }
 }
 
+/**
+ * Returns the time in a field in nanoseconds, from a text, a count or a Protobuf timestamp;
+ * undefined for anything else.
+ */
 function findNanos(field: JsonField, time: TimeType): bigint | undefined {
   if (field.kind === 'string') return parseNanos(field.text(), time.kind)
   if (field.kind !== 'number' && field.kind !== 'nested') return undefined
@@ -180,7 +211,10 @@ function jsonTest(comparison: Comparison, field: JsonField, ignoreCase: boolean)
   }
 }
 
-/** A list may have thousands of ids, so a field is compared only with those that have its text or its nearest double. */
+/**
+ * Returns the test for `IN`. A list may have thousands of ids, so a field is compared only with
+ * those that have its text or its nearest double.
+ */
 function listTest(field: JsonField, operands: readonly Operand[], fold: Fold): () => boolean {
   const candidates = new Map<string | number, Value[]>()
   for (const operand of operands) {
@@ -208,7 +242,10 @@ function equals(field: JsonField, value: Value, fold: Fold): boolean {
   return field.kind === value.word || order(field, value, fold) === 0
 }
 
-/** NaN for a field that cannot be compared with the value, so that every order is false. */
+/**
+ * Returns a negative number, 0 or a positive number if the field is less than, equal to or greater
+ * than the value. Returns NaN if they cannot be compared, which makes `<`, `>` and `=` all false.
+ */
 function order(field: JsonField, value: Value, fold: Fold): number {
   if (field.kind === 'string') return orderOfString(field.text(), value, fold)
   if (field.kind !== 'number' || value.decimal === undefined) return Number.NaN
@@ -241,7 +278,10 @@ function orderOfString(held: string, { text, decimal }: Value, fold: Fold): numb
   return folded === text ? 0 : folded < text ? -1 : 1
 }
 
-/** A number matches as it is written, and also in its shortest form if that is the same number, as 10 is for 10.0. */
+/**
+ * Whether a field matches a pattern. A number matches as it is written, and also in its shortest
+ * form if that is the same number, as 10 is for 10.0.
+ */
 function matches(field: JsonField, pattern: RegExp): boolean {
   const { kind } = field
   if (kind === 'missing' || kind === 'null' || kind === 'nested') return false

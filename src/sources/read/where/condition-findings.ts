@@ -1,3 +1,7 @@
+/**
+ * Collects facts about the values that the conditions of `--where` were tested on, so that the user
+ * can be told why a search has found less than expected.
+ */
 import type { JsonField } from '../../../base/text/json-fields.ts'
 import { quoteNonFinite } from '../../../base/text/non-finite.ts'
 import { KIND_CHECK_BYTES, type KindCheck, type Mismatch } from './condition-kinds.ts'
@@ -9,12 +13,15 @@ export interface RecordPlace {
   readonly partition: string | undefined
 }
 
-/** Places in {@link ConditionFindings.known}. One for each field follows them, and then those of the checks of kinds. */
+/**
+ * The indexes in {@link ConditionFindings.known}. From `FIELDS` on there is one byte for each
+ * field, and then the bytes of each `KindCheck`.
+ */
 const UNPARSED = 0
 const BINARY = 1
 const PARSED = 2
 const FIELDS = 3
-/** The magic bytes before the id of a schema are at most this. */
+/** The highest magic byte with which a value begins that names a schema. */
 const MAX_MAGIC = 3
 
 const MAX_EXAMPLE_BYTES = 64 * 1024
@@ -22,16 +29,21 @@ const MAX_EXAMPLE_NAMES = 8
 const MAX_NAME_LENGTH = 40
 
 /**
- * Why conditions may not select what was meant: values that are not JSON, fields that no value has, and mismatched kinds.
+ * The reasons why conditions may not select what was meant: values that are not JSON, fields that
+ * no value has, and fields of another kind than their operand.
  *
- * A worker has a copy of {@link known}, and gives up a piece that changes it. So the notes do not depend on the number of threads.
+ * A worker thread has a copy of {@link known}. If a record changes it, the worker leaves its piece
+ * of the log to the command (sources/read/pieces/pieces.ts), so the notes do not depend on the
+ * number of threads.
  */
 export class ConditionFindings {
-  /** A 1 for each thing that was seen. */
+  /** One byte for each fact, which is 1 once the fact was seen. */
   readonly known: Uint8Array
   readonly #fields: readonly JsonField[]
   readonly #paths: readonly string[]
-  /** The checks that no value has ended yet. */
+  /**
+   * The checks of kinds that are still open, because their field has not yet had a fitting value.
+   */
   #checks: readonly KindCheck[]
   readonly #noted = new Set<string>()
   #hasAllFields = false
@@ -56,7 +68,7 @@ export class ConditionFindings {
     return this.known[UNPARSED] === 1
   }
 
-  /** A value that is not JSON begins like the id of a schema. */
+  /** Whether a value was seen that is not JSON, and begins like the id of a schema. */
   get hasBinary(): boolean {
     return this.known[BINARY] === 1
   }
@@ -65,7 +77,9 @@ export class ConditionFindings {
     return this.known[PARSED] === 1
   }
 
-  /** Whether a value that is not JSON, and begins with this byte, would change the findings. */
+  /**
+   * Whether a value that is not JSON, and begins with the byte `first`, would change the findings.
+   */
   isNewUnparsed(first = Infinity): boolean {
     return !this.hasUnparsed || (first <= MAX_MAGIC && !this.hasBinary)
   }
@@ -76,7 +90,10 @@ export class ConditionFindings {
     return (this.#hasAllFields = unseen === -1 || unseen >= FIELDS + this.#fields.length)
   }
 
-  /** Whether each field was seen, and with the kind that it is compared with. Until then, no value may be passed over unread. */
+  /**
+   * Whether each field was seen with the kind that it is compared with. Until then, no value may be
+   * skipped unread.
+   */
   hasAllKinds(): boolean {
     return (this.#hasAllKinds ||= this.hasAllFields() && this.#checks.every((it) => it.hasFitted))
   }
@@ -85,12 +102,15 @@ export class ConditionFindings {
     return this.#checks.flatMap((it) => it.findMismatch() ?? [])
   }
 
-  /** Whether the field of a comparison has not yet had the kind of each of its values. */
+  /** Whether the field of a comparison has not yet had the kind of each of its operands. */
   lacksKind(comparison: Comparison): boolean {
     return this.#checks.some((it) => it.comparison === comparison && !it.hasFitted)
   }
 
-  /** The end of a sentence, with the names of the fields in one of the values. */
+  /**
+   * Returns the end of a sentence that lists field names from one of the values, or an empty
+   * string.
+   */
   exampleNames(): string {
     return namesText(JSON.parse(this.#example))
   }
@@ -102,7 +122,7 @@ export class ConditionFindings {
 
   #hasNewKind(): boolean {
     const checks = this.#checks
-    // This can run for each record, where an index costs less than an iterator.
+    // This can run for each record, and an index costs less than an iterator.
     for (let i = 0; i < checks.length; i++) {
       const each = checks[i] as KindCheck
       if (each.isDone) this.#checks = this.#checks.filter((it) => !it.isDone)
@@ -137,18 +157,23 @@ export class ConditionFindings {
     this.known[UNPARSED] = 1
   }
 
-  /** The paths of the fields that no value has had, if any value was JSON. */
+  /**
+   * Returns the paths of the fields that no value has had. The list is empty if no value was JSON.
+   */
   missingPaths(): string[] {
     if (this.known[PARSED] === 0) return []
     return this.#paths.filter((_, index) => this.known[FIELDS + index] === 0)
   }
 
-  /** Leaves out the note on missing fields, because records outside the search have borne out the conditions. */
+  /**
+   * Suppresses the note on missing fields, because records outside the search have shown that the
+   * conditions are right.
+   */
   excuseMissing(): void {
     this.#noted.add('missing')
   }
 
-  /** Tells each kind of finding once, however often it is called. */
+  /** Reports each kind of finding once, however often it is called. */
   note(onNote: (text: string) => void): void {
     for (const kind of ['unparsed', 'missing'] as const) {
       if (this.#noted.has(kind)) continue

@@ -1,3 +1,8 @@
+/**
+ * Detects that a comparison of `--where` has an operand of another kind than its field, such as a
+ * date for a field of numbers, so that the user can be warned. It only observes the values, and
+ * does not change which records are selected.
+ */
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import type { JsonField } from '../../../base/text/json-fields.ts'
 import { JsonTimestamp } from '../../../base/text/json-timestamp.ts'
@@ -16,10 +21,14 @@ import { readingsOf } from './formatted-number.ts'
 import type { CurrentType } from '../field-type.ts'
 import { parseNanos } from '../time-type.ts'
 
-/** What a field is compared with. A date may have a time, and `time` is a time of day alone. */
+/** The kind of an operand. A `date` may include a time, whereas `time` is a time of day alone. */
 export type ValueKind = 'boolean' | 'number' | 'text' | 'date' | 'time' | 'pattern'
 
-/** What a field holds, by its place in {@link KindCheck.seen}. The first four come from a schema. The last three are strings that are compared as texts with a value of another layout. */
+/**
+ * The kinds that a field can have, each with its index in {@link KindCheck.seen}. The first four
+ * come from a schema. The last three are dates and times in strings that are compared letter by
+ * letter, because the operand has another layout.
+ */
 const HELD = {
   date: 2,
   time: 3,
@@ -36,9 +45,15 @@ const HELD = {
 } as const
 export type HeldKind = keyof typeof HELD
 
-/** The field had the kind of the value, which ends the check. */
+/**
+ * The index in {@link KindCheck.seen} for a field that had the kind of the operand, which ends the
+ * check.
+ */
 const FITS = 0
-/** The same, but a later record can still call for a note: 1234 may be base64, and a time may lose its schema. */
+/**
+ * The index for a field that fitted, although a later record can still call for a note: 1234 may be
+ * base64, and a time may lose its schema.
+ */
 const FITS_SO_FAR = 1
 const NOTHING_NEW = -1
 export const KIND_CHECK_BYTES = Math.max(...Object.values(HELD)) + 1
@@ -49,24 +64,26 @@ const VERSION = /^\d+\.\d+[.-]/
 const YEAR_FIRST = /^(?:[+-]\d{4,}-|\d{4}(?!\d)|\d{8}T|-?infinity$)/i
 const INFINITY = /infinity$/i
 const HOUR_FIRST = /^\d\d?:/
-/** Files write these for a null, so they say nothing about the kind of a field. */
+/** Matches the texts that files write for a null, which say nothing about the kind of a field. */
 const NO_VALUE = /^\s*(?:#?n\/?a|null|none|nan|\\N|-)?\s*$/i
 const MAX_EXAMPLE_LENGTH = 200
 
-/** A field was compared with values of another kind than it has. */
+/** A report that a field was compared with operands of another kind than it has. */
 export interface Mismatch {
   readonly comparison: Comparison
+  /** The kind of the operands. */
   readonly kind: ValueKind
-  /** Those of the comparison that have this kind. */
+  /** The operands of the comparison that have the kind `kind`. */
   readonly operands: readonly Operand[]
+  /** The kinds that the field had instead. */
   readonly held: readonly HeldKind[]
-  /** The beginning of one value of the field for each kind in `held`. */
+  /** The beginning of one value of the field for each kind in `fieldKinds`. */
   readonly examples: Readonly<Partial<Record<HeldKind, string>>>
-  /** Other records did have the kind of the value. */
+  /** Whether other records did have the kind of the operands. */
   readonly isPartial: boolean
 }
 
-/** Undefined for null, which any field can be. */
+/** Returns the kind of an operand; undefined for null, which any field can be. */
 export function kindOfOperand(operand: Operand): ValueKind | undefined {
   if (isNumber(operand)) return 'number'
   if (!isOnlyText(operand)) return operand.text.toLowerCase() === 'null' ? undefined : 'boolean'
@@ -74,6 +91,7 @@ export function kindOfOperand(operand: Operand): ValueKind | undefined {
   return parseNanos(operand.text, 'time') === undefined ? 'date' : 'time'
 }
 
+/** Whether a comparison uses `<`, `<=`, `>` or `>=`. */
 export function isOrder({ kind }: Comparison): boolean {
   return /[<>]/.test(kind)
 }
@@ -86,14 +104,17 @@ export function isBase64(text: string): boolean {
   return text.length % 4 === 0 && BASE64.test(text)
 }
 
-/** A field of the value that a search reads, with its comparison. */
+/**
+ * A comparison, with the field of the current value that it tests, and that field's type in the
+ * schema.
+ */
 interface ComparedField {
   readonly comparison: Comparison
   readonly field: JsonField
   readonly type: CurrentType
 }
 
-/** One check for each kind of value in the comparison. */
+/** Returns one check for each kind of operand in a comparison. */
 export function kindChecksOf(compared: ComparedField): KindCheck[] {
   if (compared.comparison.kind === '~') return [new KindCheck(compared, 'pattern', [])]
   return [...Map.groupBy(operandsOf(compared.comparison), kindOfOperand)].flatMap(
@@ -102,20 +123,24 @@ export function kindChecksOf(compared: ComparedField): KindCheck[] {
 }
 
 /**
- * Watches whether a field ever has the kind of the values that it is compared with. Null and "n/a" count as
- * no kind, and each kind in a list of `IN` counts by itself. These fields have the kind of a value:
+ * Watches whether a field ever has the kind of the operands that it is compared with. Null and
+ * "n/a" count as no kind, and each kind in a list of `IN` has a check of its own. These fields fit
+ * an operand:
  *
  * - A number: numbers, and strings with a number, however formatted, or a version. For `<` and `>`,
  *   also dates that begin with as many digits, as in `day > 2025`.
- * - A boolean: booleans, and strings with the same words in any letter case. Booleans have no order,
- *   so nothing fits `<` and `>`.
+ * - A boolean: booleans, and strings with the same words in any letter case. Booleans have no
+ *   order, so nothing fits `<` and `>`.
  * - A text: all strings. {@link layoutTest} still finds dates that are written unlike the text.
- * - A date or a time: fields that a schema calls so, and strings. For `<` and `>`, a string must
- *   begin with the year, or with the hour for a time of day.
- * - A regular expression: all but lists and objects.
+ * - A date or a time: fields that have that type in a schema, and strings. For `<` and `>`, a
+ *   string must begin with the year, or with the hour for a time of day.
+ * - A regular expression: everything but lists and objects.
  */
 export class KindCheck {
-  /** A 1 for each thing that was seen. The findings put a part of their own array here. */
+  /**
+   * One byte for each of `FITS`, `FITS_SO_FAR` and the kinds of fields, which is 1 once that was
+   * seen. `ConditionFindings` replaces the array by a part of its own.
+   */
   seen: Uint8Array = new Uint8Array(KIND_CHECK_BYTES)
   readonly #subject: Pick<Mismatch, 'comparison' | 'kind' | 'operands'>
   readonly #kind: ValueKind
@@ -174,7 +199,10 @@ export class KindCheck {
     return { ...this.#subject, held, examples: this.#examples, isPartial }
   }
 
-  /** Where the value that was just read counts in {@link seen}. */
+  /**
+   * Returns the index in {@link seen} for the value that was just read, or `NOTHING_NEW` if the
+   * value shows nothing.
+   */
   #place(): number {
     const kind = this.#kind
     const held = this.#field.kind
@@ -244,15 +272,17 @@ function stringTest(
       )
     }
   }
-  // Any text can equal a time, but "01/02/2026" has no order among dates.
+  // Any text can be tested for equality with a time, but "01/02/2026" has no order among dates.
   if (isOrdered && kind === 'date') return () => YEAR_FIRST.test(field.text())
   if (isOrdered && kind === 'time') return () => HOUR_FIRST.test(field.text())
   return () => true
 }
 
 /**
- * Returns a function that gives the place in {@link HELD} of a date or a time that is compared as a text with values of another
- * layout. A date is in order with "2026-01", which is written like its beginning, but not with "2026-1" or "31.12.2025".
+ * Returns a function that detects a date or a time which is compared as a text with operands of
+ * another layout. It gives the index from {@link FIELD_KIND_INDEXES}, or undefined if the layouts
+ * agree. A date sorts correctly with "2026-01", which is written like its beginning, but not with
+ * "2026-1" or "31.12.2025".
  */
 function layoutTest(
   { comparison, field }: ComparedField,
@@ -262,7 +292,8 @@ function layoutTest(
   const wanted = [...new Set(operands.map(({ text }) => layoutOf(text)))]
   const times = operands.flatMap(({ text }) => JsonTimestamp.find(text) ?? [])
   const time = new JsonTimestamp(kind === 'time')
-  // For an order, `stringTest` has found that the string begins with the year or the hour.
+  // For `<` and `>`, `stringTest` has already found that the string begins with the year or the
+  // hour.
   const ofKind = kind === 'date' ? HELD.dateText : HELD.timeText
   const otherwise = kind !== 'text' && isOrder(comparison) ? ofKind : undefined
   return () => {
@@ -270,7 +301,7 @@ function layoutTest(
     const text = field.text()
     const held = layoutOf(text)
     const fits = (it: string): boolean => held.startsWith(it) || it.startsWith(held)
-    // Infinity is in order with every date.
+    // Infinity sorts correctly with every date.
     if (wanted.some(fits) || [held, ...wanted].some((it) => INFINITY.test(it))) return undefined
     if (parseNanos(text, 'time') !== undefined) return HELD.timeText
     if (parseNanos(text, 'timestamp') === undefined) return otherwise
@@ -278,7 +309,11 @@ function layoutTest(
   }
 }
 
-/** A single digit is not the beginning of a longer number. The length of a second's fraction does not change the order. */
+/**
+ * Returns the layout of a text, with each digit replaced. A single digit becomes 1 and the digits
+ * of longer numbers 0, so that one is not taken for the beginning of the other. A second's fraction
+ * is dropped, because its length does not change the order.
+ */
 function layoutOf(text: string): string {
   return text
     .toLowerCase()
@@ -286,7 +321,10 @@ function layoutOf(text: string): string {
     .replaceAll(/\d+/g, ({ length }) => (length === 1 ? '1' : '0'.repeat(length)))
 }
 
-/** As a text, a date is in order with a number such as its year, but not with the milliseconds since 1970. */
+/**
+ * Whether a date begins with as many digits as a number has. As a text, a date sorts correctly with
+ * a number such as its year, but not with the milliseconds since 1970.
+ */
 function beginsLike(text: string, number: string): boolean {
   return (
     DATE_OR_VERSION.test(text) &&

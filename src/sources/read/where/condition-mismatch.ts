@@ -1,3 +1,7 @@
+/**
+ * Words the messages for a comparison of `--where` whose operand is of another kind than its field
+ * (sources/read/where/condition-kinds.ts): the cause, and the remedy.
+ */
 import { parseDecimal } from '../../../base/text/decimal-order.ts'
 import {
   type HeldKind,
@@ -31,16 +35,21 @@ const TIME_EXAMPLES: Readonly<Partial<Record<HeldKind, string>>> = {
   time: '13:05:00',
   timestamp: '2026-01-31 13:05:00',
 }
-/** "paid" is base64 too. The capital A is a byte near zero, with which many decimals begin. */
+/**
+ * Matches a plain word, which is not taken for base64 although "paid" is valid as that. A capital A
+ * is excluded: it encodes a byte near zero, with which many decimals begin.
+ */
 const WORD = /^[B-Za-z][a-z]+$/
+/** Matches Debezium's decimal with a variable scale. */
 const VARIABLE_DECIMAL = /^\{\s*"scale"\s*:\s*-?\d+\s*,\s*"value"\s*:\s*"/
 const MAX_SHOWN_LENGTH = 40
+/** Each boolean with the number that may stand for it. */
 const PAIRS = [
   ['true', '1'],
   ['false', '0'],
 ]
 
-/** Says what the field holds. */
+/** Returns the sentence that says what the field is compared with, and what it contains instead. */
 export function mismatchCause(mismatch: Mismatch): string {
   const { comparison, kind, held, isPartial } = mismatch
   const path = comparison.path.text
@@ -48,7 +57,7 @@ export function mismatchCause(mismatch: Mismatch): string {
     return `${path} is true or false, and those have no order`
   const names = new Set(held.map((it) => NAMES[it] + exampleText(it, mismatch)))
   const where = isPartial ? 'some' : 'the'
-  // Both can be dates, so the kind of the value would explain nothing.
+  // The field and the operand may both be dates, so the message has to mention the layout.
   const isLayout = kind !== 'text' && held.some(isOtherLayout)
   const value = isLayout ? `${NAMES[kind]} of another layout, letter by letter` : NAMES[kind]
   return `${path} is compared with ${value}, but in ${where} searched records ${path} is ${[...names].join(' or ')}`
@@ -63,7 +72,7 @@ function exampleText(held: HeldKind, { examples }: Mismatch): string {
   return ` such as ${isText ? JSON.stringify(shown) : shown}`
 }
 
-/** Says what to write instead, if that is known. */
+/** Returns the advice on what to write instead; undefined if that is not known. */
 export function mismatchRemedy(mismatch: Mismatch): string | undefined {
   const { comparison, kind, held, operands } = mismatch
   if (kind === 'boolean' && held.includes('boolean')) return 'compare it with = or !='
@@ -82,19 +91,23 @@ export function mismatchRemedy(mismatch: Mismatch): string | undefined {
   return meant && `compare it with ${meant}${kind === 'text' ? ', without quotes' : ''}`
 }
 
+/** Whether the field looks like a decimal of Kafka Connect, which is base64 without its schema. */
 function mayBeDecimal({ held, examples: { text = '', nested = '' } }: Mismatch): boolean {
   return (
     held.includes('base64') || (isBase64(text) && !WORD.test(text)) || VARIABLE_DECIMAL.test(nested)
   )
 }
 
-/** The same value in a kind that the field has, such as 1 for true, or 5 for '5'. */
+/**
+ * Returns the operand written in a kind that the field has, such as 1 for true, or 5 for '5';
+ * undefined if there is no such form.
+ */
 export function findCounterpart(
   { text }: Operand,
   { comparison, kind, held, examples }: Mismatch,
 ): string | undefined {
   const kindOf = (it: string): ValueKind | undefined => kindOfOperand({ text: it, isQuoted: false })
-  // A string also has the kind of what it spells.
+  // A string also counts as the kind that it spells, such as a number for "5".
   const kinds = [...held, kindOf(examples.text ?? '')].filter(
     (it) => it === 'number' || it === 'boolean',
   )

@@ -15,7 +15,7 @@ import { type MatchOptions, parsePattern } from '../pattern.ts'
 
 type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
 
-/** Where a part lies in the text of its condition. The end is not included. */
+/** A range of characters in the text of a condition. The end is exclusive. */
 export interface Span {
   readonly start: number
   readonly end: number
@@ -28,16 +28,22 @@ interface Written extends Span {
 
 interface Path extends Written {
   readonly names: readonly string[]
-  /** A question mark before it turns off the checks of its comparison. After it, that could be a name such as `Paid?`. */
+  /**
+   * Whether the path has a question mark before it, which turns off the checks for mistakes in its
+   * comparison. The mark cannot follow the path, where it could be part of a name such as `Paid?`.
+   */
   readonly isOptional: boolean
 }
 
 export interface Operand {
   /** The value without its quotes. */
   readonly text: string
-  /** A value in quotes is always a text, never a number or `true`. */
+  /** Whether the value was in quotes. Such a value is always a text, never a number or `true`. */
   readonly isQuoted: boolean
-  /** The value with its quotes. It is absent if kafkats made the operand. */
+  /**
+   * The value as it was written, with its quotes. It is absent in a condition that kafkats has
+   * built itself.
+   */
   readonly written?: Written | undefined
   /** The names of the path, if a value without quotes can also be read as one. */
   readonly asPath?: readonly string[] | undefined
@@ -57,13 +63,14 @@ export type Expression =
 
 /** A parsed condition, which can be sent to a thread. */
 export interface Condition {
-  /** The condition as it was written; absent if kafkats made it. */
+  /** The condition as it was written; absent if kafkats has built it itself. */
   readonly text?: string
   readonly expression: Expression
   readonly ignoreCase: boolean
   /**
-   * Present if the condition breaks the grammar, and all that follows its first operator was taken for one text. Only the records
-   * can tell `place = Portland, OR` from a mistake: if none of them meets `proof`, then `error` applies.
+   * Present if the condition breaks the grammar, and all that follows its first operator was taken
+   * for one text. Only the records can show that `place = Portland, OR` is no mistake: if none of
+   * them meets `proof`, then `error` is thrown.
    */
   readonly doubt?: { readonly proof: Comparison; readonly error: InvalidArgumentError }
 }
@@ -78,8 +85,9 @@ const OPERATOR = String.raw`==|=~|!=|<>|<=|>=|=|<|>|~`
 const NOT = '(?:[Nn]ot|NOT)'
 const SQL_WORDS = String.raw`[Ii]s\s+(?:${NOT}\s+)?(?:[Nn]ull|NULL)|(?:${NOT}\s+)?(?:[Ii]n\s*\(|like ['"]|(?:IS|IN|LIKE|BETWEEN)\b)`
 /**
- * The beginning of a comparison. It tells the word "and" in a text from the one that joins two conditions. The path is bounded,
- * because each "&&" of a text would otherwise be followed to the end.
+ * The pattern for the beginning of a comparison. It distinguishes the word "and" inside a text from
+ * the one that joins two conditions. The length of the path is bounded, because the text after each
+ * "&&" would otherwise be scanned to its end.
  */
 const COMPARISON = String.raw`(?:[\s(]|${NOT}(?=[\s(]))*[^\s(=<>!~][^\s=<>!~]{0,500}(?:\s*(?:${OPERATOR})|\s+(?:${SQL_WORDS}))`
 
@@ -110,14 +118,24 @@ const TOKENS = {
   blanks: sticky(String.raw`\s*`),
 }
 
+/**
+ * Matches an unquoted value that seems to contain another comparison, as if AND or OR was
+ * forgotten.
+ */
 const SECOND_COMPARISON = new RegExp(String.raw`(?:^|\s)(?:${OPERATOR})\s|[,;]\s${COMPARISON}`, 'u')
-/** A number with separators, or with more words after it. */
+/** Matches a number with separators, or with more words after it. */
 const ALMOST_A_NUMBER = /^[+-]?\d[\d.]*(?:[,_' ]\d[\d.,_' ]*$|;$|\s+\D)/
 
-/** A value that begins with a name. It is too short to break the limit of a path. */
+/**
+ * Matches a value that begins with a name, and so may be a path. The match is too short to exceed
+ * `MAX_PATH_NAMES`.
+ */
 const MAY_BE_PATH = /^(?:(?:\$?\.|\$)?[\p{L}_@]|\$?\[["'][^"'\\]{0,500}["']\]).{0,500}$/u
 
-/** What to write in place of the words of SQL that this grammar does not have. */
+/**
+ * The hints for words of SQL that this grammar does not have, each with the pattern that finds the
+ * word.
+ */
 const SQL_HINTS: readonly (readonly [RegExp, string])[] = [
   [/\bi?like\b|\bcontains\b/i, '~ takes a regular expression, as in "status ~ ^pa"'],
   [/\bbetween\b/i, 'write both ends, as in "n >= 1 AND n <= 9"'],
@@ -127,7 +145,10 @@ const SQL_HINTS: readonly (readonly [RegExp, string])[] = [
 const QUOTE_HINT = 'put the value in quotes if it is a text'
 const GENERAL_HINT = `write PATH OP VALUE with one of = != < <= > >= ~, and join conditions with AND or OR, as in "items[0].price >= 9.5 AND status = 'paid'"`
 
-/** Parses a condition. Throws InvalidArgumentError that names the cause, unless that is left to {@link Condition.doubt}. */
+/**
+ * Parses a condition. Throws InvalidArgumentError that names the cause, unless the decision is left
+ * to the records through {@link Condition.doubt}.
+ */
 export function parseCondition(text: string, options: MatchOptions = {}): Condition {
   const { ignoreCase = false } = options
   try {
@@ -161,13 +182,17 @@ class ConditionParser {
     this.#options = options
   }
 
-  /** Takes all that follows the first operator for its value. */
+  /**
+   * Parses the text as a single comparison, whose value is all that follows the first operator.
+   * Returns undefined if that is not possible.
+   */
   parseAsOne(): Comparison | undefined {
     const path = this.#path()
     const [, written, text = ''] = this.#take(TOKENS.firstOperator) ?? []
     if (written === undefined || text === '') return undefined
     const operator = operatorOf(written)
-    // A match of one alternative would not prove that the others are meant as a pattern.
+    // A pattern with alternatives is not accepted here, because a match of one would not prove that
+    // the others are meant as a pattern.
     if (operator === '~' && text.includes('|')) return undefined
     return this.#compared(path, operator, { text, isQuoted: false })
   }
@@ -328,7 +353,10 @@ function negatedIf(isNegated: boolean, part: Expression): Expression {
   return isNegated ? { kind: 'not', part } : part
 }
 
-/** Double quotes take the escapes of JSON. Other backslashes stay, because regular expressions and paths have them. */
+/**
+ * Removes the quotes from a text. Double quotes take the escapes of JSON. Other backslashes stay,
+ * because regular expressions and paths have them.
+ */
 function unquoted(quoted: string): string {
   const inner = quoted.slice(1, -1)
   if (quoted.startsWith("'")) return inner.replaceAll(/''|\\'/g, "'")

@@ -1,15 +1,20 @@
+/**
+ * Helpers that take the parsed conditions of `--where` apart and build new ones, for the checks
+ * that look for mistakes in them, and for `erase`. A term is one comparison in its place in the
+ * whole condition.
+ */
 import type { Comparison, Expression } from './condition-syntax.ts'
 
-/** It holds for every value that is JSON. */
+/** The expression that is true for every value that is JSON. */
 export const ALWAYS: Expression = { kind: 'and', parts: [] }
 export const NEVER: Expression = { kind: 'or', parts: [] }
 
-/** A comparison with its part in the whole condition. */
+/** A comparison with its role in the whole condition. */
 export interface Term {
   readonly comparison: Comparison
-  /** It stands under an odd number of NOTs. */
+  /** Whether the comparison stands under an odd number of NOTs. */
   readonly isNegated: boolean
-  /** The whole condition is false if this term is. */
+  /** Whether the whole condition is false if this term is. */
   readonly isRequired: boolean
 }
 
@@ -20,7 +25,7 @@ export function termsOf(expression: Expression, isNegated = false, isRequired = 
   return expression.parts.flatMap((part) => termsOf(part, isNegated, isRequired && needsAll))
 }
 
-/** The expression with something else in the place of each comparison. */
+/** Returns the expression with each comparison replaced by the result of `replace`. */
 export function withComparisons(
   expression: Expression,
   replace: (term: Pick<Term, 'comparison' | 'isNegated'>) => Expression,
@@ -35,14 +40,19 @@ export function withComparisons(
       }
 }
 
-/** What takes the place of the comparison, so that the term is false for each value that meets `spared`. */
+/**
+ * Returns a replacement for a term's comparison, with which the term is also false for each value
+ * that meets `spared`.
+ */
 export function sparing({ comparison, isNegated }: Term, spared: Expression): Expression {
   return isNegated
     ? { kind: 'or', parts: [comparison, spared] }
     : { kind: 'and', parts: [comparison, { kind: 'not', part: spared }] }
 }
 
-/** Whether a record that lacks the field meets the term. With a mistyped name, all records do. */
+/**
+ * Whether a record that lacks the field meets the term. With a mistyped name, all records then do.
+ */
 export function selectsAbsence({ comparison: { kind }, isNegated }: Term): boolean {
   return isNegated !== (kind === 'null' || kind === '!=')
 }
@@ -52,17 +62,20 @@ export function isAboutNull(comparison: Comparison): boolean {
   return !comparison.operand.isQuoted && comparison.operand.text.toLowerCase() === 'null'
 }
 
-/** Whether the term selects only what equals its values, so that a wrong value selects nothing. */
+/**
+ * Whether the term selects only the records whose field equals one of its operands, so that a wrong
+ * operand selects nothing.
+ */
 export function isEquality({ comparison: { kind }, isNegated }: Term): boolean {
   return isNegated ? kind === '!=' : kind === '=' || kind === 'in'
 }
 
-/** The comparison that is true if the field has one of the values with which this one compares it. */
+/** Returns the comparison that is true if the field equals one of this comparison's operands. */
 export function equalityOf(comparison: Comparison): Comparison {
   return 'operand' in comparison ? { ...comparison, kind: '=' } : comparison
 }
 
-/** The expression that is true if a value has one of these fields, even as null. */
+/** Returns the expression that is true if a value has one of these fields, even as null. */
 export function presence(paths: readonly (readonly string[])[]): Expression {
   const parts = paths.flatMap((names): Expression[] => {
     const path = { names, text: '', start: 0, end: 0, isOptional: true }
@@ -74,6 +87,7 @@ export function presence(paths: readonly (readonly string[])[]): Expression {
   return { kind: 'or', parts }
 }
 
+/** Returns the advice for a comparison whose field is a list or an object. */
 export function nestedRemedy(path: string): string {
   return `name one part, as in ${path}[0] or ${path}.id, or search the whole value with --value-regex`
 }

@@ -1,3 +1,9 @@
+/**
+ * Evaluates `--where` on records. Values are not parsed into objects: reading a value updates a
+ * tree of `JsonField`s, one for each path of the conditions, and the compiled tests look at those.
+ * Testing a value also adds to the findings, the facts from which the user is warned of likely
+ * mistakes (sources/read/where/condition-findings.ts).
+ */
 import { JsonField } from '../../../base/text/json-fields.ts'
 import type { ByteWindow } from '../../../base/text/json-loop.ts'
 import { BACKSLASH, CLOSE_OBJECT, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
@@ -9,19 +15,31 @@ import { findNumberString, formattedNumberTest } from './formatted-number.ts'
 import { WrongRecordsError } from '../wrong-records-error.ts'
 import { type CurrentType, type FieldType, typeAt } from '../field-type.ts'
 
-/** From this size on, a search for a text costs less than reading the JSON. */
+/**
+ * The size of a value from which searching it for a wanted text costs less than reading it as JSON.
+ */
 const TEXT_SEARCH_FROM_BYTES = 256
-/** From this size on, it pays to copy a single value into WebAssembly's memory. */
+/**
+ * The size from which it pays to copy a single value into the memory of the WebAssembly JSON
+ * reader.
+ */
 const LOOP_FROM_BYTES = 256
+/** The text search that accepts every value. */
 const ANY_TEXT = (): boolean => true
 
-/** A field whose formatted number a comparison could not judge. */
+/**
+ * A field with a formatted number, such as `1,250`, which a comparison could not judge
+ * (sources/read/where/formatted-number.ts).
+ */
 interface Doubt {
   readonly path: string
   readonly field: JsonField
 }
 
-/** The conditions of `--where`, compiled to run on the bytes of JSON values. `condition-syntax.ts` has the grammar. */
+/**
+ * The conditions of `--where`, compiled to run on the bytes of JSON values.
+ * sources/read/where/condition-syntax.ts has the grammar.
+ */
 export class ConditionTest {
   readonly findings: ConditionFindings
   readonly #root = new JsonField()
@@ -33,10 +51,13 @@ export class ConditionTest {
   /** Whether the whole value is compared with a number, as in `$ > 10`. */
   #comparesWhole = false
   #hasMatch = false
-  /** What its schema says about the value that was just read. */
+  /** The schema's type of the value that was just read, if it has a schema. */
   #type: FieldType | undefined
   #doubt: Doubt | undefined
-  /** Whether a comparison that is in doubt counts for the record or against it. */
+  /**
+   * Whether a comparison that is in doubt counts in favour of the record or against it. `#judge`
+   * tries both.
+   */
   #selectsInDoubt = true
   readonly #currentType: CurrentType = () => this.#type
 
@@ -48,7 +69,10 @@ export class ConditionTest {
     this.findings = new ConditionFindings(this.#fields, this.#checks, known)
   }
 
-  /** False if {@link holds} would be false for the value in this range, and would find nothing new in it. */
+  /**
+   * The quick test of the value from `start` to `end`. Returns false if {@link evaluate} would
+   * return false for it and add no finding.
+   */
   matters(window: ByteWindow, start: number, end: number, type?: FieldType): boolean {
     this.#type = type
     this.#hasMatch = false
@@ -60,14 +84,17 @@ export class ConditionTest {
     return holds !== false || this.findings.isNew()
   }
 
-  /** Whether the last value of {@link matters} is selected and would add no finding, so that {@link holds} need not read it again. */
+  /**
+   * Whether the last value that {@link matters} has tested is selected and would add no finding, so
+   * that {@link evaluate} need not read it again.
+   */
   get isPlainMatch(): boolean {
     return this.#hasMatch && !this.findings.isNew()
   }
 
   /**
-   * Whether a value meets all conditions. The value counts for the findings.
-   * @throws WrongRecordsError if that depends on a formatted number
+   * Returns whether a value meets all conditions, and adds the value to the findings.
+   * @throws WrongRecordsError if the answer depends on how a formatted number is read
    */
   holds(value: Buffer, place: RecordPlace, type?: FieldType): boolean {
     this.#type = type
@@ -87,12 +114,15 @@ export class ConditionTest {
     )
   }
 
-  /** Whether the value that was just read meets all conditions, or the doubt on which that depends. */
+  /**
+   * Returns whether the value that was just read meets all conditions, or the doubt if the answer
+   * depends on one.
+   */
   #judge(): boolean | Doubt {
     this.#doubt = undefined
     this.#selectsInDoubt = true
     if (!this.#holds()) return false
-    // The test has set it, which the compiler cannot know.
+    // `#test` may have set the field, which the compiler cannot know.
     const doubt = this.#doubt as Doubt | undefined
     this.#selectsInDoubt = false
     return doubt === undefined || this.#holds() || doubt
@@ -104,13 +134,19 @@ export class ConditionTest {
     return this.#root.readIn({ bytes, end, generation: 0 }, 0, end)
   }
 
-  /** Reads a value that is a number although it is not JSON, such as the cell `1,250.50` of a column `value`. Returns it as JSON. */
+  /**
+   * Reads a value that is a number although it is not JSON, such as the cell `1,250.50` of an
+   * imported column `value`. Returns it as a JSON string, or undefined for any other value.
+   */
   #readNumber(bytes: Buffer, start: number, end: number): Buffer | undefined {
     const json = this.#comparesWhole ? findNumberString(bytes, start, end) : undefined
     return json !== undefined && this.#read(json) ? json : undefined
   }
 
-  /** An object that lacks a wanted text cannot match, whether it is valid or not. */
+  /**
+   * Whether a value can be rejected without reading it as JSON. An object that lacks a wanted text
+   * cannot match, whether it is valid or not.
+   */
   #lacksTexts(bytes: Buffer, start: number, end: number): boolean {
     if (end - start < TEXT_SEARCH_FROM_BYTES || this.#hasTexts === ANY_TEXT) return false
     if (!this.findings.hasAllKinds()) return false
@@ -133,7 +169,8 @@ export class ConditionTest {
         this.#doubt = { path: expression.path.text, field }
         return this.#selectsInDoubt !== isNegated
       }
-      // The searches that check a user's condition have no text, and leave this error to the search itself.
+      // The conditions that kafkats builds to check a user's condition have no text. They skip
+      // formatted numbers, and leave the error to the real search.
       const passesOver = expression.path.isOptional || condition.text === undefined
       return formattedNumberTest(expression, field, test, passesOver ? undefined : onDoubt)
     }
@@ -151,7 +188,10 @@ function allOf(tests: readonly (() => boolean)[]): () => boolean {
   return only !== undefined && tests.length === 1 ? only : () => tests.every((test) => test())
 }
 
-/** A field can equal a text only if the JSON contains that text. A number or a time has many spellings, and so has no such test. */
+/**
+ * Returns a test of whether a value's bytes contain the texts that an expression needs, because a
+ * field can equal a text only then. A number or a time has many spellings, and so gets `ANY_TEXT`.
+ */
 function textSearch(expression: Expression): (value: Buffer) => boolean {
   if ('parts' in expression) {
     const tests = expression.parts.map(textSearch)
