@@ -31,17 +31,23 @@ import type { Advice } from '../../base/hint-parts.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 /**
- * What keeps a broker from starting on a log directory, apart from its partitions. `verify` also reports a directory that is not
- * named like a partition, and a malformed line, count or version in a checkpoint of offsets.
+ * Checks what would keep a broker from starting on a log directory, apart from the contents of its
+ * partitions: `meta.properties`, the files of the KRaft quorum, and duplicate partitions. It also
+ * words the hints on these problems. `verify` itself reports a directory that is not named like a
+ * partition, and a malformed line, count or version in an offset checkpoint.
  *
  * Kafka: LocalLog.parseTopicPartitionName, CheckpointFile.read
  */
 
 /**
- * Why a broker does not start with a `meta.properties` that can be read; undefined if it does.
+ * Returns the reason why a broker would not start with a `meta.properties` that can be parsed, or
+ * undefined if it would start.
  *
- * @param isKraft brokers with ZooKeeper knew no cluster.id before 2.4
- * Kafka: MetaPropertiesVersion.fromNumber, MetaProperties.Builder, MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
+ * Kafka: MetaPropertiesVersion.fromNumber, MetaProperties.Builder, MetaPropertiesEnsemble.verify,
+ * KafkaRaftServer.initializeLogDirs
+ *
+ * @param isKraft whether the node is in KRaft mode, which requires `cluster.id`. Brokers in
+ * ZooKeeper mode had none before 2.4.
  */
 export function metaProblem(meta: MetaProperties, isKraft: boolean): string | undefined {
   const { version, nodeId, clusterId, directoryId } = meta
@@ -59,20 +65,21 @@ export function hasPartitions(fs: FileSystem, root: string): boolean {
   return partitionFoldersIn(fs, root).length > 0
 }
 
-/** What `meta.properties` says of the node that a log directory belongs to. */
+/** The ids in the `meta.properties` of a log directory. */
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
 }
 
-/** The ids that a damaged `meta.properties` still names. */
+/** Returns the valid ids that can still be read from a `meta.properties` which may be damaged. */
 export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
   const path = join(root, META_PROPERTIES_NAME)
   if (!fs.exists(path) || corruptionOf(fs, path, readProperties) !== undefined) return {}
   const properties = readProperties(fs, path)
   const nodeId = parseInt32(properties.get('node.id') ?? properties.get('broker.id') ?? '')
-  // Brokers compare its text, and what Kafka's own examples have is another text for the same bytes.
+  // The cluster id is kept as text, because brokers compare the text, and the id in Kafka's own
+  // examples changes if it is decoded and encoded again.
   const clusterId = properties.get('cluster.id') ?? ''
   const directoryId = parseUuid(properties.get('directory.id') ?? '')
   return {
@@ -83,7 +90,11 @@ export function namedIds(fs: FileSystem, root: string): Partial<Identity> {
   }
 }
 
-/** What to do about a damaged `meta.properties`. @param forKraft see {@link idsHint} */
+/**
+ * Words the hint for a damaged `meta.properties`, depending on whether the node uses ZooKeeper or
+ * KRaft.
+ * @param forKraft the hint for KRaft mode, such as the result of {@link idsHint}
+ */
 export function modeHint(mode: MetadataMode, forKraft: Advice): Advice {
   if (mode === 'kraft') return forKraft
   const forZooKeeper = advice`with ZooKeeper, remove the file, and the broker writes it again with the broker.id of its config`
@@ -91,9 +102,9 @@ export function modeHint(mode: MetadataMode, forKraft: Advice): Advice {
 }
 
 /**
- * How to write a `meta.properties` anew; what is not known has to be given.
- *
- * @param known by default what it still names
+ * Words the hint on how to rebuild a `meta.properties`. The proposed command asks for each id that
+ * is not known. The third argument has the known ids, which by default are those that the file
+ * still has.
  */
 export function idsHint(
   fs: FileSystem,
@@ -118,8 +129,9 @@ export function idsHint(
 }
 
 /**
- * Checks the files that a broker reads before it loads a log: of the metadata log, and of a new cluster. It refuses a `quorum-state`
- * that is empty, cut short, or of another version.
+ * Checks the files that a broker reads before it loads any log: the metadata log, `quorum-state`
+ * and the bootstrap file of a new cluster. A broker refuses a `quorum-state` that is empty,
+ * truncated, or of another version.
  *
  * Kafka: FileQuorumStateStore.readStateFromFile
  */
@@ -166,12 +178,14 @@ function checkUntilFailedRead(
 }
 
 /**
- * Reports partitions that one broker has twice: in two log directories, as `orders-0` and `orders-00`, or as `orders-0` beside
- * the directory that is to take its place.
+ * Reports partitions that one broker has twice: in two log directories, as both `orders-0` and
+ * `orders-00`, or as `orders-0` beside the `-future` directory that is to replace it.
  *
- * @param folders of the live and future replicas that a broker loads
- * @param withoutId those of them that have no topic id, and so may be in a backup or of another cluster
  * Kafka: LogManager.loadLog, LogManager.recoverAbandonedFutureLogs
+ *
+ * @param partitionDirs the directories of the live and future replicas that a broker loads
+ * @param withoutId the directories among them that have no topic id, and may therefore belong to a
+ * backup or to another cluster
  */
 export function checkTwins(
   folders: readonly string[],
@@ -200,10 +214,11 @@ export function checkTwins(
 }
 
 /**
- * What to do about two topics with one id. Partitions are adopted only into a log directory whose metadata log has its topics, or into a new one,
- * and only if that loses no valid record.
+ * Words the hint for two topics that have the same topic id. The hint proposes an adoption only
+ * where it can succeed: partitions are adopted only into a new log directory or one whose metadata
+ * log has its topics, and only if that loses no valid record.
  *
- * @param folders one of each topic
+ * @param partitionDirs one partition directory of each topic
  */
 export function sharedIdHint(
   fs: FileSystem,

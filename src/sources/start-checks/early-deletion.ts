@@ -1,3 +1,7 @@
+/**
+ * Detects records that a broker's retention would delete too early. Retention takes a segment's age
+ * from its time index, so a wrong index can make recent records look old.
+ */
 import { basename, join, resolve } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -15,9 +19,12 @@ import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import { retentionByTime } from './expiry.ts'
 import { fingerprint } from './fingerprint.ts'
 
-/** Records that a broker deletes before their time, because it goes by a time index that is wrong. */
+/**
+ * A range of records that a broker would delete too early because of a wrong time index. Both
+ * offsets are included.
+ */
 export interface EarlyDeletion {
-  /** The first such time index. */
+  /** The path of the first wrong time index. */
   readonly file: string
   readonly firstOffset: bigint
   readonly lastOffset: bigint
@@ -25,8 +32,10 @@ export interface EarlyDeletion {
 }
 
 /**
- * What the next retention check of a broker takes from a log that it has loaded, although records are young enough to stay.
- * Without settings of the topic Kafka's defaults apply; internal topics have others.
+ * Returns the records that a broker's next retention check would delete from a loaded log although
+ * some are young enough to stay, or undefined if there are none. Kafka's defaults apply where the
+ * topic has no configs. Internal topics have other defaults, and are checked only if they have
+ * their own `cleanup.policy`.
  */
 export function earlyDeletion(fs: FileSystem, dir: string, log: Log): EarlyDeletion | undefined {
   const now = BigInt(Date.now())
@@ -56,7 +65,10 @@ export function earlyDeletion(fs: FileSystem, dir: string, log: Log): EarlyDelet
   return undefined
 }
 
-/** What was read last from each disk: after a crash, thousands of partitions are tried against the same metadata log. */
+/**
+ * Caches the most recently read topic settings for each file system. After a crash, thousands of
+ * partitions are checked against the same metadata log.
+ */
 const READ = new WeakMap<
   FileSystem,
   { readonly state: string; readonly settings: SettingsLookup }

@@ -4,11 +4,15 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import { type LogConfig, parseLogConfig } from '../../storage/index.ts'
 
-/** Partitions that the first retention check of a broker empties, as it does in an old backup. */
+/**
+ * Helps to warn of partitions that a broker's first retention check would empty, as it does if it
+ * is started on an old backup.
+ */
 
 /**
- * The time before which a broker deletes the records of a topic. Undefined if it deletes none for their age, or if the metadata
- * log does not have the topic.
+ * Returns the timestamp in milliseconds before which a broker deletes the records of a topic.
+ * Returns undefined if it deletes none because of their age, if the topic is internal, or if the
+ * metadata log does not have the topic.
  */
 export function expiryTimeOf(node: NodeLayout, topic: string, now: bigint): bigint | undefined {
   if (node.topic(topic) === undefined || topic.startsWith('__')) return undefined
@@ -16,7 +20,10 @@ export function expiryTimeOf(node: NodeLayout, topic: string, now: bigint): bigi
   return config && now - config.retentionMs
 }
 
-/** Undefined if a broker deletes no records for their age. Kafka's default stands in for a config that is unknown. */
+/**
+ * Returns the log config that governs deletion by age, or undefined if a broker deletes no records
+ * because of their age. Kafka's default is used for a config that is unknown.
+ */
 export function retentionByTime(configs: TopicConfigs): LogConfig | undefined {
   const known = ['cleanup.policy', 'retention.ms'].flatMap((name) => {
     const { value } = configs.get(name)

@@ -1,3 +1,8 @@
+/**
+ * The part of `verify` that asks what a starting broker would do with a damaged partition. It loads
+ * the partition in memory (sources/start-checks/trial.ts), and reports the outcome as findings
+ * (sources/finding.ts).
+ */
 import { basename, dirname, join } from 'node:path'
 import {
   type FileSystem,
@@ -31,11 +36,13 @@ const UNKNOWN: LoadState = {
 }
 
 /**
- * Reports whether a broker loads a damaged partition, and which valid records are gone when it has recovered it. Both
- * are found out by doing it in memory. What is intact is loaded, so that only damage costs a second walk.
+ * Reports whether a broker can load a damaged partition, and which valid records its recovery would
+ * remove. Both are found out by loading the partition in memory. A partition without relevant
+ * findings is known to load and is skipped, so that only damage costs a second read.
  *
- * @param reporter has taken the findings of the partition
- * @returns what their hints must say instead of naming `recover` or `reindex`
+ * @param reporter the reporter that has received the partition's findings so far
+ * @returns the cures that must replace those which propose a remedy that would not work on this
+ * partition
  */
 export function verifyLoad(
   fileSystem: FileSystem,
@@ -51,13 +58,15 @@ export function verifyLoad(
   const stranger = foreignName(fileSystem, dir)
   const foreign = stranger && adviceOf(stranger)
   if (foreign !== undefined) return { recover: foreign, reindex: foreign }
-  // Nothing tells what a newer broker makes of a batch that the engine does not know.
+  // There is no way to know what a newer broker does with a batch that kafkats does not know, so
+  // that trial is discarded.
   const load = (from: LoadState): LoadTrial | undefined => {
     const found = tryLoading(fileSystem, dir, from)
     return isOfNewerKafka && isUnknownBatch(found?.refusal) ? undefined : found
   }
   const trial = load(state)
-  // A log that was closed in order is not recovered at the next start, but "kafkats recover" does it.
+  // A broker does not recover a cleanly closed log at its next start, but `kafkats recover` does,
+  // so both cases are tried.
   const recovered = state.cleanShutdown ? load({ ...state, cleanShutdown: false }) : trial
   const instead = recovered === undefined ? {} : insteadOf(fileSystem, dir, { codes, recovered })
   if (trial?.refusal !== undefined) {
@@ -97,7 +106,10 @@ export function verifyLoad(
   return instead
 }
 
-/** A segment with the offsets of another is reported batch by batch, which does not say what happened. */
+/**
+ * Reports segments that have been renamed to a wrong base offset. The other checks report such a
+ * segment batch by batch, which does not tell the user what happened.
+ */
 function reportFalseNames(
   fs: FileSystem,
   dir: string,
@@ -128,7 +140,8 @@ function insteadOf(
       return { recover: cure, reindex: cure }
     }
     const first = advice`first ${rebuild.hint}`
-    // The same run rebuilds the indexes of a log that is whole.
+    // If the log itself is intact, the same run of `reindex` also rebuilds the indexes, so the
+    // hints that propose it can stay.
     const isAlike = !rebuild.needsId && !codes.some(isOfLog)
     return { recover: first, ...(!isAlike && { reindex: first }) }
   }
@@ -139,7 +152,10 @@ function insteadOf(
   return isDamaged ? { reindex: FROM_REPLICA_HINT } : {}
 }
 
-/** The other controllers have a replica of the metadata log, and its snapshots are copies of what came before them. */
+/**
+ * Returns the replacement cures for the metadata log. The other controllers have replicas of it,
+ * and its snapshots contain the records that precede them.
+ */
 function insteadOfMetadata(fs: FileSystem, dir: string, recovered: LoadTrial): Instead {
   const held = heldBySnapshot(fs, dir)
   if (held !== undefined && isDamageHeld(fs, dir, held)) return { replica: snapshotHint(dir, held) }
@@ -155,8 +171,9 @@ function isOfLog(code: FindingCode): boolean {
 }
 
 /**
- * Recovery rebuilds indexes and snapshots whatever they hold, but below the recovery point, and in a log that was closed in
- * order, a broker goes by them.
+ * Whether a finding may affect how a broker loads the partition. Recovery rebuilds indexes and
+ * producer snapshots whatever they contain, but a broker trusts them below the recovery point and
+ * in a cleanly closed log.
  */
 function mayMatter(code: FindingCode, { cleanShutdown, recoveryPoint = 0n }: LoadState): boolean {
   const isTrusted = cleanShutdown || recoveryPoint > 0n

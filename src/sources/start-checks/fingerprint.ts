@@ -6,7 +6,11 @@ import {
   UNSHARED_DRAFT_END,
 } from '../../storage/index.ts'
 
-/** Names, sizes and times of the files of a partition: the same if nothing was written in between. */
+/**
+ * Returns a text with the names, sizes and modification times of the files in a partition
+ * directory. Two calls give the same text if nothing was written between them. The lock, pointers
+ * to backups and temporary drafts are ignored.
+ */
 export function fingerprint(fs: FileSystem, dir: string): string {
   return fs
     .list(dir)

@@ -12,12 +12,17 @@ import { type MetadataMode, metadataModeOf } from '../../internal-topics/placeme
 import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 
-/** Log directories that are named together can be the log directories of one node, which have the ids of the node in common. */
+/**
+ * Compares the log directories that a command names together. They may be the `log.dirs` of one
+ * node, in which case their `meta.properties` files must have the same cluster id and node id, and
+ * a damaged file can be rebuilt from the others.
+ */
 
 /**
- * What the other log directories of a node name.
+ * Returns the ids in the `meta.properties` of each other log directory that may belong to the same
+ * node as `logDir`.
  *
- * @param roots all log directories that were named; those of other nodes are left out
+ * @param logDirs all log directories that were named. Those of other nodes are left out.
  */
 export function idsBeside(
   fs: FileSystem,
@@ -27,7 +32,10 @@ export function idsBeside(
   return rootsBeside(fs, root, roots).map((other) => namedIds(fs, other))
 }
 
-/** The id that all have which name one. */
+/**
+ * Returns the id on which all directories that have one agree, or undefined if they disagree or
+ * none has one.
+ */
 export function commonId<K extends keyof Identity>(
   named: readonly Partial<Identity>[],
   key: K,
@@ -36,7 +44,10 @@ export function commonId<K extends keyof Identity>(
   return others.length === 0 ? id : undefined
 }
 
-/** The log directories that can be of the same node as `root`. */
+/**
+ * Returns the other log directories that may belong to the same node as `logDir`, because they have
+ * no partition in common with it.
+ */
 export function rootsBeside(
   fs: FileSystem,
   root: string,
@@ -49,7 +60,7 @@ export function rootsBeside(
   )
 }
 
-/** Those of {@link rootsBeside} whose `meta.properties` has the ids of the same node. */
+/** Returns those of {@link logDirsBeside} whose `meta.properties` has the ids of the same node. */
 export function rootsOfNode(
   fs: FileSystem,
   root: string,
@@ -60,7 +71,10 @@ export function rootsOfNode(
   )
 }
 
-/** {@link metadataModeOf} a log directory, by all that were named with it. */
+/**
+ * Returns the {@link metadataModeOf} of a log directory, taking into account the others that were
+ * named with it.
+ */
 export function modeAmong(
   fs: FileSystem,
   root: string,
@@ -69,16 +83,20 @@ export function modeAmong(
   return metadataModeOf(fs, root, { beside: rootsBeside(fs, root, roots) })
 }
 
-/** A node has each partition once, and so the metadata log. @param folders the partition directories of each log directory */
+/**
+ * Whether log directories can belong to one node, which has each partition only once, including the
+ * metadata log.
+ * @param partitionDirs the names of the partition directories in each log directory
+ */
 function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
   const names = folders.flat()
   return new Set(names).size === names.length
 }
 
 /**
- * How to get a `meta.properties` with which a broker starts.
+ * Words the hint on how to get a `meta.properties` with which a broker starts.
  *
- * @param roots all log directories that were named
+ * @param logDirs all log directories that were named
  */
 export function identityHint(fs: FileSystem, root: string, roots: readonly string[]): Advice {
   const beside = rootsBeside(fs, root, roots)
@@ -94,16 +112,17 @@ export function identityHint(fs: FileSystem, root: string, roots: readonly strin
   return modeHint(metadataModeOf(fs, root, { beside }), forKraft)
 }
 
-/** A log directory that was checked, among others of the same broker. */
+/** A log directory that was checked together with others of the same broker. */
 export interface CheckedRoot {
   readonly dir: string
   readonly meta: MetaProperties | undefined
-  /** Names of the partition directories. */
+  /** The names of the partition directories. */
   readonly folders: readonly string[]
 }
 
 /**
- * Compares the log directories that were named together, as the `log.dirs` of one broker. False if they are those of several.
+ * Compares the log directories that were named together as the `log.dirs` of one broker, and
+ * reports ids that conflict. Returns false if their node ids differ.
  *
  * Kafka: MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
  */

@@ -7,13 +7,17 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type LoadedMetadata, nodesIn } from './metadata-log.ts'
 
-/** `kafka-configs.sh` describes the topic first, on which a controller fails. */
+/**
+ * The hint for removing a config while no broker starts. `kafka-configs.sh` cannot do it, because
+ * it first describes the topic, which fails on a controller.
+ */
 const THROUGH_CONTROLLERS =
   "start the controllers with process.roles=controller, and delete the config with incrementalAlterConfigs of Java's Admin client and bootstrap.controllers"
 
 /**
- * Reports topic configs with which a broker cannot open its logs. The release that will start is not known, but it is not older than
- * metadata.version. A broker ignores unknown names, and does not compare configs with each other.
+ * Reports the topic configs in the metadata log with which a broker cannot open its logs. The
+ * release that will be started is not known, but it is not older than `metadata.version`. A broker
+ * ignores unknown names, and does not compare configs with each other.
  *
  * Kafka: LogManager.fetchTopicConfigOverrides, LogConfig.fromProps
  */

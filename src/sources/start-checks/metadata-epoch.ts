@@ -1,4 +1,4 @@
-/** Compares the leader epoch of a log with that of its partition in the metadata. */
+/** Checks that the leader epoch of a log is not above that of its partition in the metadata log. */
 import { basename, join, resolve } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -16,8 +16,9 @@ import { isOfNewerKafka } from './newer-kafka.ts'
 import type { PartitionDir } from '../locate/log-place.ts'
 
 /**
- * A warning if a leader epoch is above the partition's in the metadata. A broker's copy of the
- * metadata may lag, so there is none unless all voters of the quorum are among the named nodes.
+ * Returns a warning if `epoch` is above the partition's leader epoch in the metadata, and otherwise
+ * undefined. A broker's copy of the metadata may lag, so there is no warning unless all voters of
+ * the quorum are among the named nodes.
  */
 export function findEpochAboveMetadata(
   log: PartitionDir,
@@ -32,7 +33,7 @@ export function findEpochAboveMetadata(
     state,
     newerRecords,
   } = (layout && ifIntact(() => currentMetadata(layout))) ?? {}
-  // A record that was left out may have raised the epoch.
+  // A metadata record of an unknown type, which was skipped, may have raised the epoch.
   if (newerRecords?.hasUnknownType === true && isOfNewerKafka(layout)) return undefined
   const named = layout instanceof ClusterLayout ? layout.nodeIds : [layout?.nodeId]
   if (voters.length === 0 || !voters.every((id) => named.includes(id))) return undefined
@@ -50,7 +51,10 @@ const READ = new WeakMap<
   { readonly files: string; readonly log: MetadataLog | undefined }
 >()
 
-/** A running cluster may have elected a leader since the layout has read its metadata. */
+/**
+ * Reads the metadata log again if its files have changed. A running cluster may have elected a
+ * leader since the layout read it.
+ */
 function currentMetadata(layout: NodeLayout): MetadataLog | undefined {
   const { fs, metadataDir } = layout
   if (metadataDir === undefined) return undefined

@@ -1,3 +1,7 @@
+/**
+ * Checks the KRaft snapshots of a metadata log and the bootstrap file in the way that a starting
+ * broker reads them, and reports the problems as findings of `verify` (sources/finding.ts).
+ */
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
@@ -27,8 +31,8 @@ import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '..
 import { newerKafkaOf, reportNewerKafka } from './newer-kafka.ts'
 
 /**
- * Checks what a broker reads in the directory of the metadata log before it opens the log: the names of all snapshots, and the
- * newest one.
+ * Checks what a broker reads in the directory of the metadata log before it opens the log: the
+ * names of all snapshots, the contents of the newest one, and the topic id.
  *
  * Kafka: KafkaMetadataLog.loadSnapshots, .recoverSnapshots; Snapshots.parse
  */
@@ -62,7 +66,10 @@ export function checkSnapshots(fs: FileSystem, dir: string, reporter: FindingRep
   if (newest !== undefined) checkSnapshot(fs, newest.file, reporter)
 }
 
-/** One that cannot be read is reported with the partition. */
+/**
+ * Checks that the metadata log has its fixed topic id. An unreadable `partition.metadata` is
+ * reported by the check of the partition.
+ */
 function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): void {
   const topicId = bestEffort(() => topicIdIn(fs, dir))
   if (topicId === undefined || topicId === METADATA_TOPIC_ID) return
@@ -74,12 +81,18 @@ function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): v
   )
 }
 
-/** The snapshot that a broker loads from the directory of the metadata log. */
+/**
+ * Returns the snapshot that a broker would load from the directory of the metadata log, or
+ * undefined if there is none.
+ */
 export function newestSnapshot(fs: FileSystem, dir: string): SnapshotFile | undefined {
   return snapshotsIn(fs, dir).at(-1)
 }
 
-/** The whole snapshots in a partition directory, from the oldest. Only that of the metadata log has any. */
+/**
+ * Returns the complete and undamaged KRaft snapshots in a partition directory, oldest first. Only
+ * the metadata log has any.
+ */
 export function soundSnapshots(fs: FileSystem, dir: string): readonly SnapshotFile[] {
   return snapshotsIn(fs, dir).filter(({ file }) => isSoundSnapshot(fs, file))
 }
@@ -89,7 +102,10 @@ export function isSoundSnapshot(fs: FileSystem, path: string): boolean {
   return failure === undefined && hasFooter
 }
 
-/** Also one that is being written or deleted. */
+/**
+ * Whether a name has the suffix of a KRaft snapshot, including one that is being written or
+ * deleted.
+ */
 function isSnapshotName(name: string): boolean {
   return ['', '.part', '.deleted'].some((more) => name.endsWith(KRAFT_SNAPSHOT_SUFFIX + more))
 }
@@ -100,7 +116,8 @@ export function lacksStart(fs: FileSystem, dir: string): boolean {
 }
 
 /**
- * Reads a snapshot as a broker does: it believes the offsets, and takes one that was cut off for a whole one.
+ * Reads a snapshot as a broker does, which trusts its offsets and takes a truncated snapshot for a
+ * complete one.
  *
  * Kafka: SnapshotFileReader, MetadataLoader
  */
@@ -125,7 +142,7 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
   }
 }
 
-/** Checks a snapshot that was copied out of its metadata log. */
+/** Checks a snapshot that was copied out of the directory of its metadata log. */
 export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: FindingReporter): void {
   const { replay, hasFooter, failure } = readRecords(fs, file, { checksums: true })
   const newer = newerKafkaOf(replay)
@@ -143,7 +160,7 @@ export function checkLoneSnapshot(fs: FileSystem, file: string, reporter: Findin
     reporter.report('K21-snapshot-cut', { file }, 'the snapshot is incomplete', hint)
 }
 
-/** Why a broker cannot use a snapshot; undefined if it can. */
+/** Returns the reason why a broker cannot use a snapshot, or undefined if it can. */
 export function problemWith(snapshot: MetadataRecords): string | undefined {
   const { replay, hasHeader, hasFooter, failure } = snapshot
   if (failure !== undefined) return failure.message
@@ -155,7 +172,8 @@ export function problemWith(snapshot: MetadataRecords): string | undefined {
 }
 
 /**
- * Checks what a formatted log directory begins with; a broker reads it at every start.
+ * Checks the bootstrap file that formatting puts into a log directory. A broker reads it at every
+ * start.
  *
  * Kafka: BootstrapDirectory.read, BatchFileReader, BootstrapMetadata.fromRecords
  */
@@ -171,8 +189,11 @@ export function checkBootstrap(fs: FileSystem, path: string, reporter: FindingRe
 }
 
 /**
- * The offset below which a whole snapshot holds the records of the metadata log, too; undefined for other partitions. A broker that cuts the log
- * below it begins a new one there. Kafka: KafkaMetadataLog, truncateToLatestSnapshot
+ * Returns the end offset of the newest intact snapshot, which also contains the metadata log's
+ * records below that offset. Returns undefined for other partitions, and if there is no such
+ * snapshot. A broker that truncates the log below this offset starts a new log at it.
+ *
+ * Kafka: KafkaMetadataLog, truncateToLatestSnapshot
  */
 export function heldBySnapshot(fs: FileSystem, dir: string): bigint | undefined {
   return basename(dir) === METADATA_FOLDER ? soundSnapshots(fs, dir).at(-1)?.offset : undefined
@@ -186,7 +207,10 @@ function snapshotCure(fs: FileSystem, dir: string): Advice | string {
     : FROM_CONTROLLER_HINT
 }
 
-/** Whether the log has all records from the snapshot at offset `from` to that at offset `to`, with no damage before them. */
+/**
+ * Whether the snapshot at the offset `to` is redundant, because the log has all records from the
+ * earlier snapshot at `from` up to it, with no damage before them.
+ */
 export function isSpare(fs: FileSystem, dir: string, from: bigint, to: bigint): boolean {
   const bases = segmentBases(fs, dir)
   let [next] = bases
@@ -195,20 +219,25 @@ export function isSpare(fs: FileSystem, dir: string, from: bigint, to: bigint): 
     if (base !== next) break
     next = walkMetadataFile(fs, join(dir, logFileName(base)), base, () => undefined).endOffset
   }
-  // The snapshot at offset 0 names the first voters, which only a first leader writes to the log.
+  // An empty log does not make the snapshot at offset 0 redundant. That snapshot names the first
+  // voters, which only the first leader writes to the log.
   return next >= to && next > 0n
 }
 
-/** What a file of metadata holds. */
+/** The result of reading a snapshot or the bootstrap file. */
 export interface MetadataRecords {
   readonly replay: MetadataReplay
   readonly hasHeader: boolean
   readonly hasFooter: boolean
-  /** Why a broker cannot read on. */
+  /** The error at which a broker would stop reading, or undefined if the whole file was read. */
   readonly failure: KafkatsError | undefined
 }
 
-/** @param options.checksums a broker checks those of snapshots, and not those of the bootstrap file */
+/**
+ * Reads and replays the metadata records of a file.
+ * @param options.checksums whether to verify checksums. A broker verifies those of snapshots, but
+ * not those of the bootstrap file.
+ */
 export function readRecords(
   fs: FileSystem,
   path: string,

@@ -1,3 +1,8 @@
+/**
+ * Loads a metadata log in the way that a starting broker does, even if it is damaged, so that
+ * `verify` and the repairs can predict what the broker would know. It also reports the problems of
+ * that log as findings (sources/finding.ts).
+ */
 import { join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../base/errors.ts'
@@ -31,23 +36,35 @@ import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** What a broker knows when it has loaded the metadata log of a log directory. */
+/** The metadata that a broker has after loading the metadata log of a log directory. */
 export interface LoadedMetadata {
   readonly state: MetadataState
-  /** By name. */
+  /** The topics, keyed by name. */
   readonly topics: ReadonlyMap<string, TopicState>
-  /** Ids of the controllers; empty if nothing names them. */
+  /** The ids of the controllers. Empty if no file names them. */
   readonly voters: readonly number[]
-  /** The first offsets that neither the log nor its newest snapshot holds. */
+  /**
+   * The first range of offsets that neither the log nor its newest snapshot has, or undefined if
+   * there is none.
+   */
   readonly gap: MetadataGap | undefined
-  /** Why not all records of the newest snapshot or the log were applied. A broker fails too, unless it is `newer.unknown`. */
+  /**
+   * The reason why not all records of the newest snapshot and the log were applied, if they were
+   * not. A broker would fail too, unless this is `newer.unknown`.
+   */
   readonly failure: KafkatsError | undefined
+  /**
+   * The parts of the metadata that kafkats does not know. Undefined unless a newer Kafka wrote it.
+   */
   readonly newer: NewerKafka | undefined
-  /** A record of a newer Kafka that was left out may have changed a config. */
+  /** Whether a skipped record of a newer Kafka may have changed a config. */
   readonly mayLackConfigs: boolean
-  /** No partition is created after the batch of the failure, so a truncation there makes no stray of another topic. */
+  /**
+   * Whether no partition is created after the batch that has failed. Truncating the log there would
+   * then not turn any other topic's partitions into strays.
+   */
   readonly isFailureLast: boolean
-  /** The log is damaged, and a broker cuts it there. */
+  /** Whether the log is damaged, so that a broker would truncate it at the damage. */
   readonly isCut: boolean
 }
 
@@ -56,18 +73,20 @@ export function topicsOf({ topics, state }: LoadedMetadata): KnownTopics {
 }
 
 interface MetadataGap {
-  /** Where the log goes on. */
+  /** The segment in which the log continues after the gap. */
   readonly file: string
   readonly position: number
   /** The first offset that is missing. */
   readonly offset: bigint
-  /** The offset after the last that is missing. */
+  /** The offset after the last missing one. */
   readonly end: bigint
 }
 
 /**
- * Reads the newest snapshot and what follows it in the log, up to the first damage: there a broker cuts the log. Missing offsets do not end it, as
- * a broker does not look for them. Undefined without a metadata log, and for a broker of ZooKeeper.
+ * Reads the newest snapshot and the records that follow it in the log, up to the first damage,
+ * where a broker would truncate the log. Missing offsets do not stop the reading, because a broker
+ * does not check for them. Returns undefined if there is no metadata log, or if the broker is in
+ * ZooKeeper mode.
  *
  * Kafka: KafkaMetadataLog, MetadataLoader
  */
@@ -99,7 +118,10 @@ export function loadMetadata(fs: FileSystem, root: string): LoadedMetadata | und
   }
 }
 
-/** {@link loadMetadata}; undefined also after a failed read, which the check of that file reports. */
+/**
+ * Like {@link loadMetadata}, but also returns undefined after a failed read, which the check of
+ * that file reports.
+ */
 export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata | undefined {
   try {
     return loadMetadata(fs, root)
@@ -109,10 +131,10 @@ export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata |
   }
 }
 
-/** Gives {@link readableMetadata} of a log directory. */
+/** A function that returns the {@link readableMetadata} of a log directory. */
 export type MetadataLogs = (root: string) => LoadedMetadata | undefined
 
-/** Reads the metadata log of each log directory once. */
+/** Creates a {@link MetadataLogs} that reads the metadata log of each log directory only once. */
 export function metadataLogs(fs: FileSystem): MetadataLogs {
   const logs = new Map<string, LoadedMetadata | undefined>()
   return (root) => {
@@ -122,13 +144,17 @@ export function metadataLogs(fs: FileSystem): MetadataLogs {
   }
 }
 
-/** The layout of a node as a starting broker sees it: by what it can load of a metadata log that may be damaged. */
+/**
+ * Returns the layout of a node as a starting broker would see it, from as much of a possibly
+ * damaged metadata log as it can load.
+ */
 export function loadedNode(
   fs: FileSystem,
   roots: readonly string[],
   logs: MetadataLogs,
 ): NodeLayout {
-  // A topic whose cleanup.policy was left out would seem to have lost what the cleaner removed.
+  // Metadata that may lack configs is not used. A topic whose `cleanup.policy` was skipped would
+  // appear to have lost the records that the cleaner removed.
   const stateOf = (root: string): MetadataState | undefined =>
     logs(root)?.mayLackConfigs === true ? undefined : logs(root)?.state
   return new NodeLayout(roots, { fs, stateOf })
@@ -142,7 +168,7 @@ function votersOf(fs: FileSystem, dir: string): readonly number[] {
   return readQuorumState(fs, path).voters
 }
 
-/** @param from the offset at which the snapshot ends */
+/** @param from the offset at which the snapshot ends, or undefined if there is no snapshot */
 function replayLog(
   fs: FileSystem,
   dir: string,
@@ -165,7 +191,7 @@ function replayLog(
   try {
     for (const base of bases) {
       const path = join(dir, logFileName(base))
-      // A broker at work removes old segments.
+      // A running broker may have removed an old segment since the listing.
       if (!fs.exists(path)) continue
       const { fault } = walkMetadataFile(fs, path, base, visit, { gapsBelow: MAX_INT64 })
       isCut = fault !== undefined
@@ -175,14 +201,17 @@ function replayLog(
   } catch (error) {
     throwIfMachineFailure(error)
     if (isFailedRead(error)) throw error
-    // A path that holds no file is reported with its partition.
+    // A path that is not a readable file is reported by the check of its partition.
     if (osErrorCode(error) !== undefined) return { gap, failure: undefined, isCut }
     if (error instanceof KafkatsError) return { gap, failure: error, isCut }
     throw error
   }
 }
 
-/** Whether a snapshot, which ends at `offset`, holds what the first damage of the log has lost. */
+/**
+ * Whether the snapshot that ends at `offset` contains the records that the first damage of the log
+ * has destroyed.
+ */
 export function isDamageHeld(fs: FileSystem, dir: string, offset: bigint): boolean {
   for (const base of segmentBases(fs, dir)) {
     const path = join(dir, logFileName(base))
@@ -192,7 +221,10 @@ export function isDamageHeld(fs: FileSystem, dir: string, offset: bigint): boole
   return false
 }
 
-/** Controllers, brokers, and those that partitions are on. */
+/**
+ * Returns the ids of all nodes that the metadata mentions: controllers, registered brokers, and
+ * brokers that have replicas.
+ */
 export function nodesIn({
   voters,
   state,
@@ -200,7 +232,10 @@ export function nodesIn({
   return [...new Set([...voters, ...state.brokers.keys(), ...state.replicaBrokers()])]
 }
 
-/** Finds topic ids in the metadata logs of log directories, each of which it reads once. */
+/**
+ * Returns a function that looks up topic ids in the metadata log of a log directory, and reads each
+ * log only once.
+ */
 export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
   const logs = new Map<string, LoadedMetadata | undefined>()
   return (root, topic) => {
@@ -208,16 +243,19 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
     if (root === undefined) return undefined
     if (!logs.has(root)) logs.set(root, loadMetadata(fs, root))
     const log = logs.get(root)
-    // After the damage the topic may have been created again.
+    // A damaged log gives no id, because the topic may have been created again after the damage.
     return log?.isCut === false ? log.topics.get(topic)?.topicId : undefined
   }
 }
 
 /**
- * Reports what keeps a broker from using the metadata log of a log directory, and what is missing in it.
+ * Reports what would keep a broker from using the metadata log of a log directory, and the offsets
+ * that are missing from it.
  *
- * @param nodeId of the log directory: a node that is no controller fetches again what it lacks
  * Kafka: MetadataLoader, QuorumController
+ *
+ * @param logDir the directory and the id of its node. A node that is not a controller fetches the
+ * records that it lacks again.
  */
 export function checkMetadataLog(
   fs: FileSystem,
@@ -227,7 +265,7 @@ export function checkMetadataLog(
 ): void {
   const { state, voters, gap, newer, isFailureLast } = metadata
   const failure = metadata.failure === newer?.unknown ? undefined : metadata.failure
-  // What is wrong with a snapshot is said of the snapshot.
+  // A problem in a snapshot is reported by the check of that snapshot.
   if (failure?.file?.endsWith(KRAFT_SNAPSHOT_SUFFIX) === true) return
   const { dir, nodeId = voters[0] } = root
   const cure = (): string => metadataCure(fs, dir, voters, nodeId)
@@ -264,9 +302,9 @@ export function checkMetadataLog(
 }
 
 /**
- * What to do about a metadata log that has lost records.
+ * Words the hint for a metadata log that has lost records.
  *
- * @param root the log directory as the user named it
+ * @param logDir the log directory as the user named it
  */
 export function metadataCure(
   fs: FileSystem,

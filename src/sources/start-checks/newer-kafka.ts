@@ -11,27 +11,40 @@ import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import { UnknownMarkerError } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 
-/** What has a right checksum and is only unknown is no damage if a newer Kafka wrote the metadata. */
+/**
+ * Distinguishes data that a newer Kafka release wrote from damage. If the metadata has a
+ * `metadata.version` that kafkats does not know, then a record or batch with a valid checksum and
+ * an unknown type is not damaged.
+ */
 
-/** What a metadata log or a snapshot has that is not known. */
+/** The parts of a metadata log or a snapshot that kafkats does not know. */
 export type NewerKafka = Pick<
   MetadataReplay,
   'level' | 'unknown' | 'newerRecords' | 'mayLackPartitions'
 >
 
-/** Undefined if the metadata.version is known, and has been at each record that was left out. */
+/**
+ * Returns the unknown parts of replayed metadata. Returns undefined if its `metadata.version` is
+ * known, and was also known at each record that was skipped.
+ */
 export function newerKafkaOf(replay: MetadataReplay): NewerKafka | undefined {
   const { level, unknown, newerRecords, mayLackPartitions } = replay
   const isNewer = isNewerLevel(level) || unknown !== undefined
   return isNewer ? { level, unknown, newerRecords, mayLackPartitions } : undefined
 }
 
-/** Whether a record of an unknown type may have created a topic, so that its absence proves nothing. */
+/**
+ * Whether a record of an unknown type may have created a topic, so that a topic's absence from the
+ * metadata proves nothing.
+ */
 export function mayLackTopics({ newer }: { readonly newer: NewerKafka | undefined }): boolean {
   return newer?.newerRecords.hasUnknownType === true
 }
 
-/** {@link newerKafkaOf} as a question, for those who have not loaded the metadata log as a broker does. */
+/**
+ * Whether a newer Kafka wrote a node's metadata. It is an alternative to {@link newerKafkaOf} for
+ * callers that have only the node's layout.
+ */
 export function isOfNewerKafka(node: NodeLayout | undefined): boolean {
   const { found, error } = node?.metadata ?? {}
   if (found === undefined) return error instanceof NewerMetadataError
@@ -43,7 +56,10 @@ export function isUnknownBatch(error: unknown): error is KafkatsError {
   return error instanceof UnknownMarkerError || error instanceof UnsupportedCompressionError
 }
 
-/** Ends a repair at a batch of a newer Kafka, which it must neither leave out nor call damaged. */
+/**
+ * Throws if `error` is about a batch that a newer Kafka wrote. A repair must stop there, because it
+ * may neither drop such a batch nor call it damaged.
+ */
 export function throwIfNewerBatch(error: unknown, node: NodeLayout | undefined): void {
   if (!isUnknownBatch(error) || !isOfNewerKafka(node)) return
   const { file, position, offset, message } = error
@@ -54,7 +70,10 @@ export function throwIfNewerBatch(error: unknown, node: NodeLayout | undefined):
   )
 }
 
-/** @param file the directory of the metadata log, or a snapshot */
+/**
+ * Reports that a newer Kafka wrote the metadata, and which checks were incomplete as a result.
+ * @param file the directory of the metadata log, or a snapshot
+ */
 export function reportNewerKafka(
   { level, unknown, newerRecords }: NewerKafka,
   file: string,

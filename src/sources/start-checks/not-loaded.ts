@@ -4,10 +4,11 @@ import { RepairRefusedError } from './refusal.ts'
 import { remedyFor } from './remedy.ts'
 
 /**
- * The error for a partition that a broker could not load, with what to do about it.
+ * Creates the error for a partition that a broker could not load, with a hint on how to repair it.
  *
- * @param shown its directory as the user named it
- * @param consequence what follows from that, such as "nothing was changed"
+ * @param displayPath the partition directory as the user named it
+ * @param reason the error at which loading failed
+ * @param consequence the end of the message, such as "nothing was changed"
  */
 export function notLoaded(
   shown: string,

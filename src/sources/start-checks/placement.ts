@@ -1,3 +1,8 @@
+/**
+ * Compares the partition directories of a node with the partitions that its metadata log assigns to
+ * it, for `verify`. A starting broker renames a directory that it does not expect to `-stray`, and
+ * creates an empty log for one that is missing.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import {
@@ -21,21 +26,26 @@ import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { adoptPartitionCommand } from '../../internal-topics/placement/adopt-hint.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** A log directory, as far as its metadata decides which partitions it has. */
+/** A log directory, with the facts that decide which partitions belong in it. */
 export interface PlacedRoot {
   readonly dir: string
   readonly meta: MetaProperties | undefined
-  /** Absent if the metadata log is in another log directory, or gone. */
+  /** The loaded metadata. Undefined if the metadata log is in another log directory, or is gone. */
   readonly metadata: LoadedMetadata | undefined
-  /** Where the log of a partition ended, as the checkpoints say; undefined if they do not name it. */
+  /**
+   * Returns the offset that the log of a partition had reached according to the checkpoints, or
+   * undefined if they do not list it.
+   */
   endOf(partition: string): bigint | undefined
 }
 
 /**
- * Reports a partition directory that a broker sets aside, because the metadata log has another topic id for it, or does not place it on the node.
+ * Reports a partition directory that a broker would rename to `-stray`, because the metadata log
+ * has another topic id for it or does not assign it to the node.
  *
- * @param folder its path and what it says of itself
  * Kafka: LogManager.isStrayReplica
+ *
+ * @param partitionDir the directory's path, and the topic id in its `partition.metadata`
  */
 export function checkStray(
   metadata: LoadedMetadata,
@@ -43,7 +53,7 @@ export function checkStray(
   nodeId: number | undefined,
   reporter: FindingReporter,
 ): void {
-  // The broker does not get that far.
+  // A broker that cannot load the metadata never gets as far as looking for strays.
   if (metadata.failure !== undefined) return
   const { dir, topicId } = folder
   const { topic = '', partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}
@@ -76,9 +86,8 @@ export function checkStray(
 }
 
 /**
- * What to do about a directory that a broker has set aside.
- *
- * @param folder its path and what it says of itself
+ * Words the hint for a directory that a broker has renamed to `-stray`. The second argument has its
+ * path, and the topic id in its `partition.metadata`.
  */
 export function strayHint(
   metadata: LoadedMetadata | undefined,
@@ -93,10 +102,12 @@ export function strayHint(
 }
 
 /**
- * Reports partitions that the metadata log places on a node, and that its named log directories lack.
+ * Reports the partitions that the metadata log assigns to a node, and that its named log
+ * directories lack.
  *
- * @param roots all log directories of one broker that were named
- * @param clusters the cluster of each log directory that has one, by its absolute path
+ * @param logDirs all named log directories of one broker
+ * @param clusters the layout of the cluster for each log directory that is in one, keyed by the
+ * directory's absolute path
  */
 export function checkPlacement(
   fs: FileSystem,
@@ -108,19 +119,21 @@ export function checkPlacement(
   const [first] = roots
   const dirs = roots.map(({ dir }) => dir)
   const loaded = loadedNode(fs, dirs, logs)
-  // Only a metadata log needs the node's id to tell which partitions belong here.
+  // A metadata log is of no use without the node's id. A node without a metadata log can still be
+  // checked.
   if (first === undefined || (loaded.nodeId === undefined && loaded.metadataDir !== undefined))
     return
   const { failure, newer } = (loaded.metadataDir && logs(loaded.metadataDir)) || {}
   const isHarmless = failure === newer?.unknown && newer?.mayLackPartitions !== true
   const isLoaded = loaded.metadataDir !== undefined && (failure === undefined || isHarmless)
-  // What was read of a damaged metadata log may be outdated.
+  // The readable part of a damaged metadata log may be outdated, so it is not used.
   const node = isLoaded ? loaded : loadedNode(fs, dirs, () => undefined)
   const named = dirs
     .map((dir) => resolvePath(dir, fs))
     .filter((found) => found.kind === 'data-root')
   const lost = lostPartitionsOf({ roots: named, node }, clusters?.get(resolve(first.dir))).filter(
-    // The walk over a directory that has no segment reports its offsets.
+    // An only replica whose directory exists without a segment is left out, because the check of
+    // that directory reports its lost offsets.
     ({ path, election, otherReplicas }) =>
       otherReplicas.length > 0 ? election !== 'ineligible' : !fs.exists(path.dir),
   )
@@ -155,7 +168,10 @@ export function checkPlacement(
   }
 }
 
-/** The controller does not know that the log is gone, and followers truncate to the end of their leader. */
+/**
+ * Reports a lost replica that may still be elected leader. The controller does not know that its
+ * log is gone, and followers truncate their logs to the end of their leader's.
+ */
 function reportElectable(
   { path, lastOffset, election }: LostPartition,
   reporter: FindingReporter,
@@ -174,7 +190,11 @@ function reportElectable(
     )
 }
 
-/** @param end the offset that the log is known to have reached; undefined if its disk was replaced */
+/**
+ * Reports the loss of a partition's only replica.
+ * @param end the offset that the log is known to have reached, or undefined if its disk was
+ * replaced
+ */
 function reportOnlyReplica(
   { name, shown }: PartitionPath,
   end: bigint | undefined,

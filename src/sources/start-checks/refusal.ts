@@ -9,7 +9,10 @@ import type { Advice } from '../../base/hint-parts.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { osErrorCode } from '../../storage/index.ts'
 
-/** Whether an error means that a directory cannot be loaded, rather than that it is locked or was named wrongly. */
+/**
+ * Whether an error means that a broker would refuse to load a directory because of its contents.
+ * Errors from a lock, a wrong path, an invalid config or the operating system do not count.
+ */
 export function isRefusal(error: unknown): error is KafkatsError {
   if (!isDataError(error)) return false
   if (
@@ -22,7 +25,9 @@ export function isRefusal(error: unknown): error is KafkatsError {
   return !(error instanceof StorageIoError && osErrorCode(error) !== undefined)
 }
 
-/** A directory is damaged in a way that the command does not repair; nothing was changed. */
+/**
+ * Thrown if a directory is damaged in a way that the command does not repair. Nothing was changed.
+ */
 export class RepairRefusedError extends KafkatsError {
   readonly reason: KafkatsError
 

@@ -1,3 +1,7 @@
+/**
+ * Words the hints on how to repair a partition that a broker refuses to load. A `refusal` is the
+ * error at which loading it has failed (sources/start-checks/trial.ts).
+ */
 import { basename, join, resolve } from 'node:path'
 import { CorruptBatchError, CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -24,9 +28,9 @@ import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
 /**
- * What to do about a partition that a broker does not load.
+ * Returns the hint for a partition that a broker does not load.
  *
- * @param shown its directory as the user named it
+ * @param displayPath the partition directory as the user named it
  */
 export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string): Advice {
   const rebuild = rebuildOf(fs, refusal, shown)
@@ -36,17 +40,18 @@ export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string):
   return hint === undefined ? salvage : advice`${hint}; or ${salvage}`
 }
 
-/** A file beside the log that `reindex` rebuilds. */
+/** The advice to rebuild a side file, such as a checkpoint, with `reindex`. */
 export interface Rebuild {
   readonly hint: Advice
-  /** Only with the topic id, which the user has to find. */
+  /** Whether `reindex` needs the topic id, which the user has to look up. */
   readonly needsId: boolean
 }
 
 /**
- * How `reindex` removes the reason for a refusal; undefined if that is not a side file.
+ * Returns how `reindex` removes the cause of a refusal, or undefined if the cause is not a side
+ * file that it rebuilds.
  *
- * @param shown the partition directory as the user named it
+ * @param displayPath the partition directory as the user named it
  */
 export function rebuildOf(
   fs: FileSystem,
@@ -64,26 +69,32 @@ export function rebuildOf(
   }
 }
 
-/** What works whatever the damage is. @param shown the partition directory as the user named it */
+/**
+ * Returns the hint to salvage the valid batches, which works whatever the damage is.
+ * @param displayPath the partition directory as the user named it
+ */
 export function salvageHint(shown: string): Advice {
   return advice`${kafkats('recover', { dirs: [shown], flags: ['--salvage', 'DIR'] })} copies the valid batches to a new directory`
 }
 
-/** What removes the reason itself; undefined if only the batches can be saved. */
+/**
+ * Returns the hint that removes the cause of a refusal itself, or undefined if salvaging the
+ * batches is the only way.
+ */
 export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): Advice | undefined {
   const { file } = refusal
   if (file?.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && fs.exists(file.slice(0, -SWAP_SUFFIX.length))) {
     return advice`the segments that the .swap files were to replace still exist: move all .swap files out of the directory, and try again`
   }
-  // That of a damaged batch leads to "verify", which leads here.
+  // The hint of a damaged batch proposes `verify`, which would lead the user back to this hint.
   return refusal instanceof CorruptBatchError ? undefined : adviceOf(refusal)
 }
 
 /**
- * What to do about a `partition.metadata` that is missing.
+ * Returns the hint for a missing `partition.metadata`.
  *
- * @param shown the partition directory as the user named it
- * @param state the metadata of its node
+ * @param displayPath the partition directory as the user named it
+ * @param state the metadata of the partition's node
  */
 export function missingTopicIdHint(
   fs: FileSystem,
@@ -104,7 +115,7 @@ function hasTopicId(fs: FileSystem, shown: string): boolean {
   return withTopicId(fs, shown).damage === undefined
 }
 
-/** Rebuilds the file in memory, as `reindex` does without `--topic-id`. */
+/** Rebuilds `partition.metadata` in memory, as `reindex` does without `--topic-id`. */
 function withTopicId(
   fs: FileSystem,
   shown: string,

@@ -11,8 +11,10 @@ import { loadMetadata, metadataCure } from './metadata-log.ts'
 import { mayLackTopics } from './newer-kafka.ts'
 
 /**
- * What a broker does with partitions that the metadata log of a log directory does not have; undefined if it has all. Those of a
- * deleted topic do not count, because a kill may come before the broker has removed them.
+ * Returns a warning if a log directory has partitions that its metadata log does not list, which a
+ * broker would rename to `-stray`. Returns undefined if it has none, or if the metadata cannot
+ * decide that. Partitions of a deleted topic do not count, because the broker may have been killed
+ * before it removed them.
  */
 export function strayProblem(
   fs: FileSystem,

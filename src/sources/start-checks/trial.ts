@@ -1,3 +1,7 @@
+/**
+ * Predicts what a starting broker would do with a partition, by loading it in a trial: a recovery
+ * whose changes stay in memory (storage/opening/trial.ts).
+ */
 import assert from 'node:assert'
 import { basename, resolve } from 'node:path'
 import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
@@ -27,46 +31,51 @@ import { fingerprint } from './fingerprint.ts'
 import { heldBySnapshot } from './metadata-files.ts'
 import { isRefusal } from './refusal.ts'
 
-/** What a log directory holds about a partition that is about to be loaded. */
+/** The state that a log directory records for a partition that is about to be loaded. */
 export interface LoadState {
-  /** The broker was stopped in order, so it trusts the logs. */
+  /**
+   * Whether the broker was shut down cleanly, so that it trusts the logs without recovering them.
+   */
   readonly cleanShutdown: boolean
   readonly logStartOffset: bigint | undefined
   readonly recoveryPoint: bigint | undefined
-  /** Older segments are in remote storage. */
+  /** Whether older segments are in remote storage. */
   readonly isTiered?: boolean | undefined
 }
 
-/** What a broker would make of a partition. */
+/** The result of loading a partition as a broker would. */
 export type LoadTrial =
   | {
-      /** Why a broker does not load it. */
+      /** The error at which a broker would refuse to load the partition. */
       readonly refusal: KafkatsError
     }
   | {
       readonly refusal: undefined
       readonly logStartOffset: bigint
       readonly logEndOffset: bigint
-      /** Valid records that are gone afterwards. */
+      /** The valid records that loading would remove. */
       readonly lost: TriedLog
       readonly early: EarlyDeletion | undefined
-      /** Loading cuts, splits, renames or removes a `.log` file. */
+      /** Whether loading would truncate, split, rename or remove a `.log` file. */
       readonly changesLogs: boolean
     }
 
 /**
- * Loads a partition in memory, as a broker does when it starts. Nothing on the disk changes. Undefined if that cannot
- * be tried, because somebody is changing it.
+ * Loads a partition in memory, as a broker does when it starts. Nothing on the disk changes.
+ * Returns undefined if the result would be meaningless, as when another process is changing the
+ * partition.
  *
- * Kafka does not load a partition with one of these:
+ * Kafka does not load a partition with any of these:
  *
- * - a name such as `copy.index`, `segment.log` or `abc.swap`: LogLoader.removeTempFilesAndCollectSwapFiles, .loadSegmentFiles;
+ * - a name such as `copy.index`, `segment.log` or `abc.swap`:
+ *   LogLoader.removeTempFilesAndCollectSwapFiles, .loadSegmentFiles;
  *   ProducerStateManager.listSnapshotFiles
  * - a `leader-epoch-checkpoint` that cannot be read: LeaderEpochCheckpointFile.read
- * - a negative epoch or start offset in it: LeaderEpochFileCache.assign
- * - a `partition.metadata` that cannot be read, with a NullPointerException if it is empty: PartitionMetadataReadBuffer.read
- * - a batch size that is zero or otherwise impossible, in a `.swap` file or at the end of a cleanly closed log:
- *   LogSegment.readNextOffset
+ * - a negative epoch or start offset in that file: LeaderEpochFileCache.assign
+ * - a `partition.metadata` that cannot be read, with a NullPointerException if it is empty:
+ *   PartitionMetadataReadBuffer.read
+ * - a batch size that is zero or otherwise impossible, in a `.swap` file or at the end of a cleanly
+ *   closed log: LogSegment.readNextOffset
  * - an entry of a transaction index with a version from 256 on: TransactionIndex.sanityCheck
  * - a segment of 2 GiB or more: FileRecords
  * - a batch outside of the transaction that its producer has open: ProducerAppendInfo.append
@@ -78,10 +87,11 @@ export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadT
   const before = fingerprint(fs, path)
   const trial = load(fs, path, { ...state, isMetadata: name === METADATA_FOLDER })
   if (trial === undefined || fingerprint(fs, path) !== before) return undefined
-  // Of a log that is to be deleted the end is not looked for.
+  // A broker does not look for the end of a log in a `-delete` directory, so a damaged batch does
+  // not stop it.
   const isDeleted = folder?.suffix === '-delete'
   if (isDeleted && trial.refusal instanceof CorruptBatchError) return undefined
-  // Nor does retention look at it.
+  // A broker does not apply retention to such a log either.
   return isDeleted && trial.refusal === undefined ? { ...trial, early: undefined } : trial
 }
 
@@ -103,7 +113,7 @@ function load(
       isTiered: state.isTiered,
       highWatermark: 'manual',
       ...(isMetadata && { topicId: METADATA_TOPIC_ID }),
-      // A lock is no concern of a broker, and this one is taken in memory.
+      // A broker ignores the partition locks of kafkats, and this lock is taken only in memory.
       lock: { isAlive: () => false },
     })
     const held = heldBySnapshot(fs, path) ?? 0n
@@ -122,7 +132,10 @@ function load(
   }
 }
 
-/** The exception with which Kafka's loader ends where the engine ends with `error`. */
+/**
+ * Returns the name of the exception with which Kafka's loader would fail where kafkats fails with
+ * `error`.
+ */
 export function kafkaException(error: KafkatsError): string {
   if (error instanceof CorruptCheckpointError) {
     return error.file !== undefined && basename(error.file) === PARTITION_METADATA_NAME

@@ -19,7 +19,7 @@ import {
   truncatedError,
 } from './remote-segment.ts'
 
-/** A manifest of the largest segment in chunks of 1 KiB has 4 MiB. */
+/** The maximum size of a manifest. That of the largest segment in chunks of 1 KiB has 4 MiB. */
 const MAX_MANIFEST_BYTES = 16 * 1024 * 1024
 
 interface Decoded extends Cached {
@@ -27,13 +27,15 @@ interface Decoded extends Cached {
 }
 
 /**
- * A segment that Aiven's plug-in has uploaded. Its `.log` is cut into chunks regardless of batches, and each chunk is compressed and
- * then encrypted. Its indexes follow each other in one object, each encrypted as one piece. The manifest says where they are.
+ * A remote segment that Aiven's tiered storage plug-in has uploaded. Its `.log` is divided into
+ * chunks without regard to batches, and each chunk may be compressed and then encrypted. Its
+ * indexes follow each other in one object, and each is encrypted as a unit. The manifest gives
+ * their positions.
  */
 export class AivenSegment extends RemoteSegment {
   protected readonly lastSuffix = MANIFEST_SUFFIX
   protected readonly suffixes = [LOG_SUFFIX, INDEXES_SUFFIX, MANIFEST_SUFFIX]
-  /** Chunks by their number, and indexes by their kind. */
+  /** The decoded chunks, keyed by number, and the decoded indexes, keyed by kind. */
   readonly #decoded = new Map<number | IndexKind, Decoded>()
   #manifest: Manifest | undefined
   #dataKey: Buffer | undefined
@@ -103,7 +105,11 @@ export class AivenSegment extends RemoteSegment {
     return this.nameOf(INDEXES_SUFFIX)
   }
 
-  /** The large offset and time indexes come first in the object. The three small files after them are requested together. */
+  /**
+   * Returns the range of the indexes object to request for an index. The large offset and time
+   * indexes come first in the object, and are requested singly. The three small files after them
+   * are requested together.
+   */
   #neighbourhoodOf(kind: IndexKind): [position: number, length: number] {
     const { indexes } = this.manifest
     if (kind === 'offset' || kind === 'timestamp')
@@ -185,7 +191,7 @@ export class AivenSegment extends RemoteSegment {
     return entry.bytes
   }
 
-  /** The size that an object has by the manifest. */
+  /** Returns the size that an object should have according to the manifest. */
   #sizeOf(suffix: string): number {
     const { chunkPositions, indexes } = this.manifest
     if (suffix === LOG_SUFFIX) return chunkPositions.at(-1) ?? 0
@@ -202,7 +208,9 @@ export class AivenSegment extends RemoteSegment {
   }
 }
 
-/** Undefined if the frame is broken, or holds more than `maxBytes`. */
+/**
+ * Decompresses a zstd frame. Returns undefined if the frame is broken, or has more than `maxBytes`.
+ */
 function decompressed(frame: Buffer, maxBytes: number): Buffer | undefined {
   try {
     return decompress('zstd', frame, { maxBytes })

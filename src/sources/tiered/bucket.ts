@@ -1,3 +1,7 @@
+/**
+ * Finds the topics, partitions and segments in a bucket of Kafka's tiered storage, or in a copy of
+ * one on the disk.
+ */
 import { parseUuid } from '../../base/bytes/uuid.ts'
 import { CorruptObjectError, NotAPartitionError, StoreError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
@@ -26,44 +30,53 @@ import {
 } from './object-names.ts'
 import { orDamage, type RemoteContext, type RemoteSegment } from './remote-segment.ts'
 
-/** How far the directories of topics are searched for below a location, so that a path such as `/` is not searched to its end. */
+/**
+ * The limits on the depth and on the number of directories in the search for topics, so that a path
+ * such as `/` is not searched completely.
+ */
 const MAX_DEPTH = 6
 const MAX_SEARCHED_DIRECTORIES = 500
 
 /** The objects of one partition of one topic id. */
 export interface BucketPartition {
-  /** Undefined where the directory does not tell. */
+  /** The topic id, or undefined if the directory's name has none. */
   readonly topicId: string | undefined
   readonly partition: number
-  /** The name of the topic, perhaps after a prefix. */
+  /** The name of the topic, which may still have the plug-in's key prefix before it. */
   readonly label: string
   readonly dir: Location
-  /** By base offset, incomplete ones too. */
+  /** Returns the segments sorted by base offset, including those whose upload is incomplete. */
   segments(): readonly RemoteSegment[]
 }
 
 type PartitionsByName = ReadonlyMap<string, readonly BucketPartition[]>
 
-/** A directory whose name ends with a topic id. It holds a topic's partitions, or one partition. */
+/**
+ * A directory whose name ends with a topic id. It contains either a topic's partitions or one
+ * partition.
+ */
 interface TopicDirectory {
   readonly label: string
   readonly topicId: string | undefined
   partitions(): readonly BucketPartition[]
 }
 
-/** The tiered storage below a location, in any of the layouts of `object-names.ts`. A directory is listed when it is needed. */
+/**
+ * The tiered storage below a location, in any of the layouts that sources/tiered/object-names.ts
+ * describes. A directory is listed only when it is needed.
+ */
 export class Bucket {
   readonly location: Location
-  /** The search has met a log directory or a partition directory. */
+  /** Whether the search has found an ordinary log directory or partition directory. */
   hasLogs = false
-  /** The location is the directory of one partition. */
+  /** Whether the location is the directory of a single partition. */
   readonly isOnePartition: boolean
   #hasTables = false
   readonly #context: RemoteContext
   readonly #directories: TopicDirectory[] = []
   readonly #byName = new Map<string | undefined, PartitionsByName>()
 
-  /** @param prefix only what begins with it counts in the directory of `location` */
+  /** @param prefix restricts the search to the entries of `location` whose names begin with it */
   constructor(location: Location, context: RemoteContext, prefix = '') {
     this.location = location
     this.#context = context
@@ -86,7 +99,10 @@ export class Bucket {
     return [...new Set(this.#directories.flatMap(({ topicId }) => topicId ?? []))]
   }
 
-  /** There may be several for one partition, if the prefix of the keys was changed. */
+  /**
+   * Returns the partition directories of a topic id. One partition may have several if the key
+   * prefix was changed.
+   */
   partitionsOfId(topicId: string): readonly BucketPartition[] {
     return this.#directories
       .filter((each) => each.topicId === topicId)
@@ -94,10 +110,10 @@ export class Bucket {
   }
 
   /**
-   * The partitions of each topic, by the names of their directories. Of a topic that was created again, the id with the newest upload
-   * counts, and a note names the others.
+   * Returns the partitions of all topics, keyed by `topic-partition`. If a topic was created more
+   * than once, the id with the newest upload is used, and a note names the others.
    *
-   * @param only the one topic that is wanted
+   * @param only restricts the result to this topic
    */
   partitionsByName(only?: string): PartitionsByName {
     const found = this.#byName.get(only) ?? this.#findPartitions(only)
@@ -128,7 +144,10 @@ export class Bucket {
     return found
   }
 
-  /** Throws NotAPartitionError if the search has met the tables of Apache Iceberg. @param path as the user named it */
+  /**
+   * Throws NotAPartitionError if the search has found Apache Iceberg tables.
+   * @param path the location as the user named it
+   */
   refuseTables(path: string): void {
     if (!this.#hasTables) return
     throw new NotAPartitionError(`${path} holds Iceberg tables and no segments`, {
@@ -161,7 +180,10 @@ export class Bucket {
     }
   }
 
-  /** Below the location there may be directories that this user may not read. */
+  /**
+   * Lists a directory, and returns undefined if access is denied. The user may not be allowed to
+   * read every directory below the location.
+   */
   #listIfAllowed(key: string): Listing | undefined {
     const { store } = this.location
     try {
@@ -180,7 +202,8 @@ export class Bucket {
     if (name === undefined) return false
     let partitions: readonly BucketPartition[] | undefined
     const directory = { ...name, partitions: () => (partitions ??= this.#partitionsIn(key, name)) }
-    // An ordinary name may end like an id by chance, but hardly like a random one. So thousands of topics need not be listed.
+    // An ordinary name may end like an id by chance, but hardly like a random UUID. Such a name is
+    // accepted without a listing, so that thousands of topics need not be listed.
     const isTopic =
       isRandomUuid(name.topicId) ||
       (this.#listIfAllowed(key) !== undefined &&
@@ -203,7 +226,10 @@ export class Bucket {
       .map((name) => this.#partition(keyIn(key, name), { label, topicId, partition: Number(name) }))
   }
 
-  /** The location is the directory of one partition, which may have been copied to a directory of any name. */
+  /**
+   * Registers the location itself as the directory of one partition. It may be a copy with any
+   * name, so a manifest is preferred to the name where necessary.
+   */
   #addOwnPartition(): void {
     const { key } = this.location
     const { dir, name } = splitKey(key)
@@ -230,7 +256,7 @@ export class Bucket {
   }
 }
 
-/** By base offset. */
+/** Returns the segments of all these directories, sorted by base offset. */
 export function segmentsOf(
   partitions: readonly Pick<BucketPartition, 'segments'>[],
 ): RemoteSegment[] {
@@ -239,7 +265,7 @@ export function segmentsOf(
     .sort((a, b) => Number(a.baseOffset - b.baseOffset))
 }
 
-/** The segments whose objects are in a directory, by base offset. */
+/** Groups the objects in a directory into segments, sorted by base offset. */
 export function segmentsIn(dir: Location, context: RemoteContext): RemoteSegment[] {
   const objects = [...dir.store.list(dir.key).objects].flatMap(([name, object]) => {
     const parsed = parseObjectName(name)
@@ -262,13 +288,15 @@ function holdsSegments({ objects }: Listing): boolean {
   return [...objects.keys()].some((name) => parseObjectName(name)?.segmentId !== undefined)
 }
 
-/** Kafka draws topic ids as UUIDs of version 4. */
+/** Whether a text is a UUID of version 4, as the topic ids that Kafka generates are. */
 function isRandomUuid(text: string): boolean {
   const id = parseUuid(text)
   return id !== undefined && id.readUInt8(6) >> 4 === 4 && id.readUInt8(8) >> 6 === 2
 }
 
-/** That of the last segment which has a readable one. */
+/**
+ * Returns the manifest of the last segment that has a readable one, or undefined if there is none.
+ */
 function manifestAmong(segments: readonly RemoteSegment[]): AivenSegment['manifest'] | undefined {
   for (const segment of segments.toReversed()) {
     const manifest = segment instanceof AivenSegment ? orDamage(() => segment.manifest) : undefined
@@ -277,7 +305,11 @@ function manifestAmong(segments: readonly RemoteSegment[]): AivenSegment['manife
   return undefined
 }
 
-/** A prefix is joined to the name of a topic without a separator, so only a manifest has the name. Undefined if nothing is uploaded. */
+/**
+ * Returns the name of the topic, or undefined if no segment is completely uploaded. The manifest is
+ * preferred, because a key prefix is joined to the topic's name in the directory name without a
+ * separator.
+ */
 function topicOf(partitions: readonly BucketPartition[]): string | undefined {
   const uploaded = partitions.find((each) => each.segments().some(({ isComplete }) => isComplete))
   const topic = uploaded && (manifestAmong(uploaded.segments())?.topic ?? uploaded.label)

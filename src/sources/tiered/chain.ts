@@ -1,21 +1,27 @@
 /**
- * Which remote segments make the log. A bucket has duplicates (an upload was repeated), overlaps (a new leader had rolled at other
- * offsets) and dead branches (an unclean election). An offset of a segment is valid if the segment gives it the same leader epoch as the
- * partition's history does.
+ * Selects the remote segments that make up a partition's log, as a chain of adjoining offset
+ * ranges. A bucket also has duplicates (an upload was repeated), overlaps (a new leader had rolled
+ * at other offsets) and dead branches (records that an unclean election has discarded). An offset
+ * of a segment is valid if the segment gives it the same leader epoch as the partition's history
+ * does, which is its list of leader epochs.
  *
- * Kafka: RemoteLogManager.read, RemoteLogLeaderEpochState. Kafka 4.1 sends a segment to its end, also beyond the end of its epoch,
- * and so serves records of a dead branch. This does not.
+ * Kafka: RemoteLogManager.read, RemoteLogLeaderEpochState. Kafka 4.1 sends a segment to its end,
+ * even beyond the end of its epoch, and so serves records of a dead branch. This code does not.
  */
 import type { EpochEntry } from '../../storage/index.ts'
 
+/** A remote segment that may become part of the chain. */
 export interface Candidate {
   readonly baseOffset: bigint
-  /** Included. */
+  /** The last offset of the segment, which is included. */
   readonly lastOffset: bigint
   readonly epochs: readonly EpochEntry[]
 }
 
-/** Offsets from `baseOffset` up to but excluding `endOffset`, and the segment that has them; undefined if none has. */
+/**
+ * One element of the chain: the offsets from `baseOffset` up to but excluding `endOffset`, and the
+ * segment that has them. `segment` is undefined for a gap.
+ */
 export interface Link<T> {
   readonly baseOffset: bigint
   readonly endOffset: bigint
@@ -25,13 +31,14 @@ export interface Link<T> {
 export interface ChainBounds {
   readonly history: readonly EpochEntry[]
   readonly logStartOffset: bigint
-  /** Where the local segments begin. */
+  /** The offset at which the chain ends, which is excluded. The local segments begin there. */
   readonly endOffset: bigint
 }
 
 /**
- * The links from the log start to `endOffset`, each beginning where the one before ends. Only tails of segments are cut, so the first
- * link may begin below the log start. Of equal candidates the first is taken.
+ * Returns the links from the log start to `endOffset`, each beginning where the previous one ends.
+ * Only the ends of segments are cut off, so the first link may begin below the log start. Of
+ * equally good candidates, the first is chosen.
  */
 export function chainOf<T extends Candidate>(
   candidates: readonly T[],
@@ -62,7 +69,10 @@ export function chainOf<T extends Candidate>(
   return links
 }
 
-/** Cuts or drops the links that the new one overlaps, and joins gaps. @returns the end of the chain */
+/**
+ * Appends a link, shortens or drops the links that it overlaps, and merges adjacent gaps.
+ * @returns the new end of the chain
+ */
 function append<T>(links: Link<T>[], link: Link<T>): bigint {
   while ((links.at(-1)?.baseOffset ?? -1n) >= link.baseOffset) links.pop()
   const last = links.pop()
@@ -73,7 +83,10 @@ function append<T>(links: Link<T>[], link: Link<T>): bigint {
   return link.endOffset
 }
 
-/** The first offset from `from` on that is not valid in a segment, or that it does not have. Where no epoch is known, all are valid. */
+/**
+ * Returns the first offset at or after `from` that is not valid in a segment, or that the segment
+ * does not have. An offset whose epoch is unknown counts as valid.
+ */
 export function validEnd(
   { lastOffset, epochs }: Candidate,
   history: readonly EpochEntry[],
@@ -92,7 +105,11 @@ function epochAt(epochs: readonly EpochEntry[], offset: bigint): number | undefi
   return epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
 }
 
-/** The segment that knows the newest history: of the highest last epoch, and then of the highest end, which alone may be a dead branch. */
+/**
+ * Returns the segment with the most recent history: the one with the highest last epoch, and then
+ * with the highest last offset. The offset alone is not enough, because the longest branch may be a
+ * dead one.
+ */
 export function newestOf<T extends Candidate>(candidates: readonly T[]): T | undefined {
   const lastEpoch = ({ epochs }: T): number => epochs.at(-1)?.epoch ?? -1
   return candidates.toSorted(

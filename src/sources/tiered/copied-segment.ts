@@ -17,12 +17,15 @@ const SUFFIXES: Readonly<Record<IndexKind, string>> = {
   leaderEpoch: EPOCHS_SUFFIX,
 }
 
-/** The last batch is found from the last entry of the offset index, which is seldom further from the end. */
+/**
+ * The number of bytes that are prefetched from the end of each object. The last batch is found from
+ * the last entry of the offset index, which seldom points further back than this.
+ */
 const TAIL_BYTES = 64 * 1024
 
 /**
- * A segment whose files were copied as they are, by Kafka's LocalTieredStorage or by Pinterest's uploader. The latter gives it no id,
- * no leader epochs and no snapshot.
+ * A remote segment whose files were uploaded unchanged, by Kafka's LocalTieredStorage or by
+ * Pinterest's uploader. The latter gives it no id, no leader epochs and no producer snapshot.
  */
 export class CopiedSegment extends RemoteSegment {
   #facts: SegmentFacts | undefined

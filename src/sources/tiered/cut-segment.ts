@@ -1,3 +1,8 @@
+/**
+ * Presents a remote segment as if it had been truncated, without changing its objects. That is
+ * needed where it overlaps the next segment of the log, or ends in records that a leader change has
+ * discarded (sources/tiered/chain.ts).
+ */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { CorruptObjectError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
@@ -12,7 +17,10 @@ import { bufferOf, type Bytes, headOf } from '../objects/bytes.ts'
 import type { RemoteSegment } from './remote-segment.ts'
 import { openSegment } from './segment-files.ts'
 
-/** What remains of a segment's files below an offset. */
+/**
+ * The contents of a segment's `.log` file and of its offset, time and transaction indexes below an
+ * offset.
+ */
 export interface CutSegment {
   readonly log: Bytes
   readonly offset: Bytes
@@ -21,7 +29,10 @@ export interface CutSegment {
   readonly maxTimestamp: bigint
 }
 
-/** The files of a segment as they would be after a truncation to `endOffset`. Throws CorruptObjectError if that is inside a batch. */
+/**
+ * Returns the files of a segment as they would be after a truncation to `endOffset`. Throws
+ * CorruptObjectError if that offset is inside a batch.
+ */
 export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment {
   const segment = openSegment(remote)
   const { offsetIndex, timeIndex, baseOffset } = segment
@@ -36,7 +47,8 @@ export function cutSegment(remote: RemoteSegment, endOffset: bigint): CutSegment
     (n) => offsetIndex.entry(n).offset < endOffset,
   )
   const timeCount = countWhile(timeIndex.entries, (n) => timeIndex.entry(n).offset < endOffset)
-  // The time index is up to date at each entry of the offset index, so only the batches after the last of those can be newer.
+  // The time index is up to date at each entry of the offset index, so only the batches after the
+  // last such entry can have a larger timestamp.
   const indexed = timeIndex.lastBelow(endOffset)
   let largest: TimestampOffset = indexed
   using scanner = segment.scanner({

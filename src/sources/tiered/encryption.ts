@@ -1,6 +1,7 @@
 /**
- * Aiven's plug-in encrypts each segment with a data key of its own, which the manifest has encrypted with RSA-OAEP (SHA3-512). A chunk
- * or an index is then 12 bytes of IV, the AES-256-GCM ciphertext, and 16 bytes of tag.
+ * Decrypts the remote segments of Aiven's tiered storage plug-in. It encrypts each segment with a
+ * data key of its own, which is stored in the manifest, encrypted with RSA-OAEP (SHA3-512). An
+ * encrypted chunk or index consists of a 12-byte IV, the AES-256-GCM ciphertext, and a 16-byte tag.
  *
  * Aiven: RsaEncryptionProvider.java, AesEncryptionProvider.java
  */
@@ -14,15 +15,15 @@ const IV_BYTES = 12
 const TAG_BYTES = 16
 const DATA_KEY_BYTES = 32
 
-/** How much larger a piece is when it is encrypted. */
+/** The number of bytes that encryption adds to a chunk or an index. */
 export const ENCRYPTION_OVERHEAD_BYTES = IV_BYTES + TAG_BYTES
 
-/** What a manifest says of the encryption of its segment. */
+/** The encryption settings in a segment's manifest. */
 export interface Encryption {
   readonly keyId: string
   /** The segment's own key, encrypted with the key of `keyId`. */
   readonly dataKey: Buffer
-  /** The additional authenticated data of each piece. */
+  /** The additional authenticated data of each chunk and index. */
   readonly aad: Buffer
 }
 
@@ -30,12 +31,18 @@ export interface Encryption {
 export class RemoteKeys {
   readonly #keys = new Map<string, { readonly key: KeyObject; readonly file: string }>()
 
-  /** Throws StoreError for a file that holds no private key. @param files by key id */
+  /**
+   * Reads the keys. Throws StoreError for a file that contains no private key.
+   * @param files the paths of the key files, keyed by key id
+   */
   constructor(files: ReadonlyMap<string, string>) {
     for (const [id, file] of files) this.#keys.set(id, { key: readKey(file), file })
   }
 
-  /** Throws StoreError if the key is missing or wrong. @param object its name, for errors */
+  /**
+   * Decrypts the data key of a segment. Throws StoreError if the private key is missing or wrong.
+   * @param object the name of the segment's object, for errors
+   */
   dataKeyOf({ keyId, dataKey }: Encryption, object: string): Buffer {
     const given = this.#keys.get(keyId)
     if (given === undefined) {
@@ -75,7 +82,8 @@ function readKey(file: string): KeyObject {
     })
   }
   try {
-    // An empty passphrase keeps OpenSSL from asking for one. Trimming removes a byte order mark too.
+    // An empty passphrase keeps OpenSSL from prompting for one. Trimming also removes a byte order
+    // mark.
     return createPrivateKey({ key: pem.trim(), passphrase: '' })
   } catch (cause) {
     const what = pem.includes('PUBLIC KEY')
@@ -91,7 +99,7 @@ function readKey(file: string): KeyObject {
   }
 }
 
-/** Undefined if the tag does not fit the bytes. */
+/** Decrypts a chunk or an index. Returns undefined if it fails authentication. */
 export function decrypt(piece: Buffer, dataKey: Buffer, aad: Buffer): Buffer | undefined {
   if (piece.length < ENCRYPTION_OVERHEAD_BYTES) return undefined
   const decipher = createDecipheriv('aes-256-gcm', dataKey, piece.subarray(0, IV_BYTES))

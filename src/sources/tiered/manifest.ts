@@ -29,12 +29,15 @@ import { type EpochEntry, isValidTopicName } from '../../storage/index.ts'
 import type { Encryption } from './encryption.ts'
 import type { IndexKind } from './remote-segment.ts'
 
-/** The advised size is 4 MiB. A chunk is decoded in memory. */
+/**
+ * The maximum size of a chunk that has to be decoded, which is done in memory. The plug-in's
+ * recommended size is 4 MiB.
+ */
 const MAX_CHUNK_BYTES = 256 * 1024 * 1024
-/** Enough for the largest segment in chunks of 512 bytes. */
+/** The maximum number of chunks. It is enough for the largest segment in chunks of 512 bytes. */
 const MAX_CHUNKS = 4 * 1024 * 1024
 
-/** A range of an object. */
+/** A range of bytes in an object. */
 export interface Piece {
   readonly position: number
   readonly size: number
@@ -45,23 +48,29 @@ export interface Manifest {
   readonly partition: number
   readonly topicId: string
   readonly startOffset: bigint
-  /** Included. */
+  /** The last offset of the segment, which is included. */
   readonly lastOffset: bigint
   readonly maxTimestamp: bigint
   readonly uploadedMs: number
   readonly epochs: readonly EpochEntry[]
-  /** Of the segment as Kafka wrote it, */
+  /** The size of the segment as Kafka wrote it, before compression and encryption. */
   readonly sizeInBytes: number
-  /** and of each of its chunks but the last. */
+  /** The original size of each chunk except the last. */
   readonly chunkBytes: number
-  /** Where each chunk begins in the .log object, and after them where the object ends. */
+  /**
+   * The position at which each chunk begins in the `.log` object, followed by the size of that
+   * object.
+   */
   readonly chunkPositions: readonly number[]
   readonly isCompressed: boolean
   readonly encryption: Encryption | undefined
   readonly indexes: Readonly<Record<IndexKind, Piece>>
 }
 
-/** Throws CorruptObjectError, also for an unknown version. @param file the name of the object */
+/**
+ * Parses a manifest. Throws CorruptObjectError if it is damaged or has an unknown version.
+ * @param file the name of the object, for errors
+ */
 export function readManifest(bytes: Buffer, file: string): Manifest {
   try {
     const json = new Json(parseJsonWith(bytes.toString(), String), '')
@@ -82,7 +91,10 @@ export function readManifest(bytes: Buffer, file: string): Manifest {
   }
 }
 
-/** Throws if an object of checked JSON has two values for a name, because `JSON.parse` drops the first. */
+/**
+ * Throws if an object in valid JSON has two different values for one name, because `JSON.parse`
+ * would silently drop the first.
+ */
 function refuseRepeatedNames(json: Buffer, start: number): void {
   if (json[start] !== OPEN_OBJECT) return
   const end = json.length
@@ -178,7 +190,8 @@ function positionsOf(chunkIndex: Json, count: number): number[] {
 }
 
 /**
- * One zstd frame of, big-endian:
+ * Decodes the stored sizes of the chunks, and returns a function that gives the size of each. They
+ * are one zstd frame with these big-endian fields:
  *
  *   count    int32
  *   base     int32                    if count > 1
@@ -198,7 +211,10 @@ function variableSizes(frame: Buffer, count: number): (chunk: number) => number 
   }
 }
 
-/** A value of the manifest, which knows its path for errors. Its numbers are strings. */
+/**
+ * A JSON value in the manifest, with its path for error messages. Numbers are parsed as strings, so
+ * that none is rounded.
+ */
 class Json {
   readonly #value: unknown
   readonly #path: string
@@ -220,7 +236,7 @@ class Json {
     return Object.keys(this.#object())
   }
 
-  /** A string, a number or a boolean, as text. */
+  /** Returns a string, a number or a boolean as text. */
   scalar(): string {
     const value = this.#value
     if (typeof value === 'string' || typeof value === 'boolean') return String(value)
@@ -233,7 +249,7 @@ class Json {
     return BigInt(text)
   }
 
-  /** Not negative. */
+  /** Returns the value as a non-negative 32-bit integer. */
   int32(): number {
     const value = Number(this.int64())
     if (value < 0 || value > MAX_INT32) throw this.#wrong(`between 0 and ${MAX_INT32}`)

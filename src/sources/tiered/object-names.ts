@@ -14,12 +14,12 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 export const MANIFEST_SUFFIX = '.rsm-manifest'
 export const INDEXES_SUFFIX = '.indexes'
 export const EPOCHS_SUFFIX = '.leader_epoch_checkpoint'
-/** Marks a partition directory that Pinterest's uploader writes. */
+/** The name of the file that marks a partition directory which Pinterest's uploader writes. */
 export const WATERMARK_NAME = 'offset.wm'
 
 export interface ObjectName {
   readonly baseOffset: bigint
-  /** Undefined in a name as Kafka gives it on the disk. */
+  /** The id of the remote segment. Undefined for a name as Kafka gives it on the disk. */
   readonly segmentId: string | undefined
   /** The name without its suffix. */
   readonly stem: string
@@ -34,7 +34,10 @@ export function parseObjectName(name: string): ObjectName | undefined {
   return baseOffset > MAX_INT64 ? undefined : { baseOffset, segmentId, stem, suffix }
 }
 
-/** Splits the name of a directory that ends with a topic id. */
+/**
+ * Splits a directory name into a topic id at its end and the `label` before it. Returns undefined
+ * if the name does not end with an id.
+ */
 export function parseTopicDirectory(
   name: string,
 ): { readonly label: string; readonly topicId: string } | undefined {

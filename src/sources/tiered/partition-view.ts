@@ -1,3 +1,8 @@
+/**
+ * Presents the remote segments of a tiered partition as the files of an ordinary partition
+ * directory, so that all readers work on them unchanged. The segments are those of the partition's
+ * chain, which is the sequence of remote segments that makes up its log (sources/tiered/chain.ts).
+ */
 import { CorruptObjectError } from '../../base/errors.ts'
 import {
   encodeCheckpoint,
@@ -38,7 +43,10 @@ import {
   segmentFileName,
 } from './segment-files.ts'
 
-/** A gap is shown as a segment that fails when it is read. It has room for the header of a batch, so that readers try. */
+/**
+ * The size of the stand-in for a gap, which is a segment that fails when it is read. It has room
+ * for a batch header, so that readers do try to read it.
+ */
 const GAP_BYTES = 64
 
 type NamedFile = readonly [name: string, file: RemoteFile]
@@ -49,15 +57,19 @@ interface Shown {
 }
 
 export interface ViewOptions {
-  /** For the `partition.metadata` of a bucket that is read alone. */
+  /** The topic id for the `partition.metadata` of a bucket that is read without a local log. */
   readonly topicId?: string | undefined
-  /** The reader wants few records, and begins again when it gets a SegmentsChanged. */
+  /**
+   * Whether the chain may be guessed from the names of the objects, without reading all manifests.
+   * Set it only for a reader that wants few records, and that starts again when a wrong guess
+   * throws `SegmentsChanged`.
+   */
   readonly mayGuess?: boolean | undefined
 }
 
 /**
- * The remote segments of a partition as the files of an ordinary partition directory. Where the bucket is read alone, an empty segment
- * follows them, as on a broker whose records are all remote.
+ * The virtual files of one tiered partition. If the bucket is read without a local log, an empty
+ * segment follows the remote ones, as on a broker whose records are all remote.
  */
 export class PartitionView {
   readonly source: RemoteLogSource
@@ -76,7 +88,7 @@ export class PartitionView {
     return (this.#log ??= remoteLogOf(this.source))
   }
 
-  /** By name. They take the place of local files of the same name. */
+  /** The virtual files, keyed by name. They hide local files with the same names. */
   get files(): ReadonlyMap<string, RemoteFile> {
     return this.#show().files
   }
@@ -132,7 +144,10 @@ export class PartitionView {
     ]
   }
 
-  /** Can be opened without a request, as a broker opens all segments at its start. */
+  /**
+   * Returns a segment's `.log` in a form that can be opened without a request, because a broker
+   * opens all segments when it starts.
+   */
   #lazyLog({ remote, facts }: PlacedSegment): Bytes {
     return {
       size: facts.sizeInBytes,
@@ -156,7 +171,7 @@ export class PartitionView {
     )
   }
 
-  /** Where reading continues after damage, a file that cannot be opened is empty. */
+  /** If reading continues after damage, makes a file that cannot be opened appear empty. */
   #orEmpty([name, file]: NamedFile): NamedFile {
     const { onDamage } = this.#context
     if (onDamage === undefined) return [name, file]
@@ -181,7 +196,8 @@ export class PartitionView {
       this.#shown = undefined
       throw new SegmentsChanged()
     }
-    // Sizes are asked of all segments to show progress, for which that of the objects will do.
+    // The sizes of all segments are requested to display progress. The size of the stored objects
+    // is close enough for that, and needs no manifest.
     const log = { ...remoteFile(() => confirmed().log(), segment), size: () => segment.storedBytes }
     return [
       [logFileName(segment.baseOffset), log],
@@ -190,7 +206,10 @@ export class PartitionView {
     ]
   }
 
-  /** What a broker's own directory would have. */
+  /**
+   * Returns the files that a broker's local directory would have: an empty active segment, the
+   * leader epochs and the topic id.
+   */
   #ownFiles({ endOffset, history }: ChainBounds): NamedFile[] {
     const { topicId } = this.#options
     const text = (name: string, bytes: Buffer): NamedFile => [
@@ -228,8 +247,9 @@ function indexFiles(
 }
 
 /**
- * The snapshot of a segment has the state after its last offset. It also replaces a local one, because a follower of Kafka 4.1.0 that
- * begins from the bucket leaves an empty one there.
+ * Returns the producer snapshot of a segment, which has the state after its last offset. It also
+ * hides a local snapshot with that name, because a follower of Kafka 4.1.0 that starts from the
+ * bucket leaves an empty one there.
  */
 function snapshotAfter(remote: RemoteSegment, endOffset: bigint, open: () => Bytes): NamedFile[] {
   return remote.id === undefined

@@ -1,6 +1,7 @@
 /**
- * What `__remote_log_metadata` in a log directory knows of remote segments. In a larger cluster a broker usually lacks the partition
- * that is needed, so everything works without it, only with more requests.
+ * Reads the metadata of remote segments from the `__remote_log_metadata` topic in a log directory.
+ * In a larger cluster, a broker usually lacks the partition that is needed. Everything therefore
+ * works without this metadata too, only with more requests.
  *
  * Kafka: RemoteLogMetadataCache, RemoteLogSegmentState, RemoteLogMetadataTopicPartitioner
  */
@@ -31,6 +32,7 @@ const STATES = [
 
 export type SegmentState = (typeof STATES)[number]
 
+/** For each state, the states from which a segment may change to it. */
 const MAY_FOLLOW: Readonly<Record<SegmentState, readonly SegmentState[]>> = {
   COPY_SEGMENT_STARTED: [],
   COPY_SEGMENT_FINISHED: ['COPY_SEGMENT_STARTED'],
@@ -43,7 +45,7 @@ export interface SegmentMetadata extends SegmentFacts {
   state: SegmentState
 }
 
-/** The segments of one partition, by their ids. */
+/** The remote segments of one partition, keyed by segment id. */
 export type PartitionMetadata = ReadonlyMap<string, SegmentMetadata>
 
 type Segments = Map<string, Map<string, SegmentMetadata>>
@@ -51,9 +53,12 @@ type Segments = Map<string, Map<string, SegmentMetadata>>
 export class RemoteLogMetadata {
   readonly #fs: FileSystem
   readonly #root: string
-  /** The partitions of the topic that the log directory has. */
+  /** The numbers of the `__remote_log_metadata` partitions that the log directory has. */
   readonly #present: readonly number[]
-  /** By the number of the metadata's partition, and then by topic id and partition. */
+  /**
+   * The segments that were read, keyed by the number of the `__remote_log_metadata` partition, and
+   * then by topic id and partition.
+   */
   readonly #loaded = new Map<number, Segments>()
 
   constructor(fs: FileSystem, root: string) {
@@ -65,9 +70,13 @@ export class RemoteLogMetadata {
     })
   }
 
-  /** Undefined if the log directory has no record of the partition. */
+  /**
+   * Returns the remote segments of a partition, or undefined if the log directory has no record of
+   * it.
+   */
   of(topicId: string, partition: number): PartitionMetadata | undefined {
-    // The topic has the default number of partitions, or all of them are here. Another guess only finds nothing.
+    // The partition count of `__remote_log_metadata` is not known. Two guesses are tried: that all
+    // its partitions are here, and the default. A wrong guess merely finds nothing.
     for (const count of [Math.max(0, ...this.#present) + 1, DEFAULT_PARTITION_COUNT]) {
       const number = partitionForKey(keyOf(topicId, partition), count)
       const found = this.#present.includes(number)
@@ -137,7 +146,10 @@ function apply(segments: Segments, { type, value }: RemoteLogRecord): void {
   }
 }
 
-/** The four bytes of Java's `Objects.hash(leastSignificantBits, mostSignificantBits, partition)`. */
+/**
+ * Returns the key by which Kafka assigns a partition's metadata to a partition of the topic: the
+ * four bytes of Java's `Objects.hash(leastSignificantBits, mostSignificantBits, partition)`.
+ */
 function keyOf(topicId: string, partition: number): Buffer {
   const id = parseUuid(topicId) ?? zeroedBuffer(16)
   const hashOfLong = (at: number): number => id.readInt32BE(at) ^ id.readInt32BE(at + 4)

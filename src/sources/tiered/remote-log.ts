@@ -1,3 +1,8 @@
+/**
+ * Determines the remote part of a tiered partition's log. It gathers each remote segment's offsets
+ * and leader epochs, from Kafka's remote log metadata or from the objects, and builds the chain,
+ * which is the sequence of segments that makes up the log (sources/tiered/chain.ts).
+ */
 import { CorruptObjectError } from '../../base/errors.ts'
 import { type EpochEntry, LeaderEpochs, LOG_SUFFIX } from '../../storage/index.ts'
 import { REQUESTS_AT_ONCE } from '../objects/store.ts'
@@ -13,27 +18,31 @@ import type { PartitionMetadata } from './remote-log-metadata.ts'
 import { orDamage, type RemoteSegment, type SegmentFacts } from './remote-segment.ts'
 import { historyOf } from './segment-files.ts'
 
-/** Up to so many segments, all manifests take no longer than two requests do. */
+/**
+ * The number of segments above which the chain may be guessed. Up to that number, fetching all
+ * manifests takes no longer than two consecutive requests.
+ */
 const GUESSED_FROM_SEGMENTS = 2 * REQUESTS_AT_ONCE
 
-/** What a partition directory of a broker adds to the bucket. */
+/** The facts that a broker's local partition directory adds to the bucket. */
 export interface LocalLog {
-  /** Undefined if the log directory has no checkpoint of it. */
+  /** The checkpointed log start offset, or undefined if the log directory has none. */
   readonly logStartOffset: bigint | undefined
-  /** The base offset of its first segment. */
+  /** The base offset of the first local segment. */
   readonly firstBaseOffset: bigint
+  /** The partition's leader epochs, from its `leader-epoch-checkpoint`. */
   readonly history: readonly EpochEntry[]
   readonly metadata: PartitionMetadata | undefined
 }
 
 export interface RemoteLogSource {
-  /** `topic-partition` */
+  /** The name of the partition in the form `topic-partition`. */
   readonly name: string
-  /** The bucket, for messages. */
+  /** The name of the bucket, for messages. */
   readonly bucket: string
-  /** By base offset. */
+  /** All remote segments of the partition, sorted by base offset. */
   readonly segments: readonly RemoteSegment[]
-  /** Undefined if the bucket is read alone. */
+  /** The local log, or undefined if the bucket is read without one. */
   readonly local: LocalLog | undefined
 }
 
@@ -49,10 +58,13 @@ export interface RemoteLog extends ChainBounds {
   readonly candidates: readonly PlacedSegment[]
 }
 
-/** No segment of the bucket has some offsets of the log. */
+/** The error for offsets of the log that no segment in the bucket has. */
 export class RemoteGapError extends CorruptObjectError {}
 
-/** Finds the chain from the metadata, or else from the manifests of all segments. */
+/**
+ * Builds the chain from Kafka's remote log metadata if that is available and complete, and
+ * otherwise from the manifests of all segments.
+ */
 export function remoteLogOf(source: RemoteLogSource): RemoteLog {
   const { segments, local } = source
   const stored = segments.filter(({ isComplete, objects }) => isComplete && objects.has(LOG_SUFFIX))
@@ -63,7 +75,8 @@ export function remoteLogOf(source: RemoteLogSource): RemoteLog {
       source,
       stored.filter((each) => stateOf(each) === 'COPY_SEGMENT_FINISHED'),
     )
-    // This replica of the metadata may lag behind, and then the bucket has more.
+    // A gap may only mean that this replica of the metadata lags behind the bucket, so the bucket
+    // is then examined.
     if (log.links.every(({ segment }) => segment !== undefined)) return log
   }
   return place(
@@ -97,7 +110,8 @@ function place(
   })
   const links = chainOf(candidates, bounds)
   if (local !== undefined) return { ...bounds, links, candidates }
-  // After DeleteRecords the history begins later than the bucket does.
+  // After DeleteRecords, the newest list of leader epochs begins later than the bucket does, so the
+  // older epochs are taken from the segments.
   const known = bounds.history[0]?.startOffset ?? bounds.endOffset
   const older = links
     .flatMap(
@@ -133,13 +147,17 @@ function boundsOf(
     history = uploaded instanceof CorruptObjectError ? newest.epochs : uploaded
   }
   const endOffset = local?.firstBaseOffset ?? bucket.endOffset
-  // The leader epochs of a broker reach back to the log start.
+  // Without a checkpoint, the first leader epoch gives the log start, because a broker's epochs
+  // reach back to it.
   const logStartOffset =
     local?.logStartOffset ?? local?.history[0]?.startOffset ?? first?.baseOffset ?? endOffset
   return { history, logStartOffset, endOffset }
 }
 
-/** The last offset of the log that the bucket has, which may be a local one too; -1 if it has none. */
+/**
+ * Returns the last valid offset that the bucket has, or -1 if it has none. The local log may have
+ * that offset too.
+ */
 export function lastValidOffset({ candidates, history }: RemoteLog): bigint {
   return candidates.reduce((last, each) => {
     const end = validEnd(each, history, each.baseOffset)
@@ -147,16 +165,17 @@ export function lastValidOffset({ candidates, history }: RemoteLog): bigint {
   }, -1n)
 }
 
-/** A chain that was made of the names of objects, without their manifests. */
+/** A chain that was guessed from the names of the objects, without reading their manifests. */
 export interface GuessedLog extends ChainBounds {
   readonly links: readonly Link<RemoteSegment>[]
 }
 
 /**
- * The chain of a long partition whose segments were uploaded in the order of their offsets, one for each base offset. After an unclean
- * election they usually were not. Each link must be {@link isConfirmed} before it is read.
+ * Guesses the chain of a long partition whose segments were uploaded in the order of their offsets,
+ * one for each base offset. After an unclean election they usually were not. Each link must be
+ * checked with {@link isConfirmed} before it is read.
  *
- * @returns undefined if {@link remoteLogOf} has to decide, or can do so as cheaply
+ * @returns undefined if {@link remoteLogOf} has to decide, or can do so just as cheaply
  */
 export function guessRemoteLog({ segments: all, local }: RemoteLogSource): GuessedLog | undefined {
   const segments = all.filter(({ isComplete }) => isComplete)
@@ -189,7 +208,7 @@ export function guessRemoteLog({ segments: all, local }: RemoteLogSource): Guess
   return { ...bounds, links }
 }
 
-/** Whether a segment is valid throughout, and ends just where a guess has it end. */
+/** Whether all offsets of a segment are valid, and it ends exactly at the guessed `endOffset`. */
 export function isConfirmed(
   segment: RemoteSegment,
   endOffset: bigint,
@@ -200,7 +219,10 @@ export function isConfirmed(
   return validEnd(placed(segment, facts), history, segment.baseOffset) === endOffset
 }
 
-/** What is wrong with the objects of a segment, as far as that shows without reading its records. */
+/**
+ * Returns the damage in the objects of a segment that shows without reading its records, or
+ * undefined if there is none.
+ */
 export function damageOf(segment: RemoteSegment): CorruptObjectError | undefined {
   return orDamage(() => {
     segment.checkObjects()
@@ -209,7 +231,10 @@ export function damageOf(segment: RemoteSegment): CorruptObjectError | undefined
   })
 }
 
-/** Names the offsets of a link without a segment, and the object that should have had them, if there is one. */
+/**
+ * Creates the error for a gap in the chain. It names the missing offsets and, if it is known, the
+ * object that should have had them.
+ */
 export function gapError(
   source: RemoteLogSource,
   gap: Link<unknown>,

@@ -8,37 +8,50 @@ import { keyIn, type StoredObject } from '../objects/store.ts'
 import type { RemoteKeys } from './encryption.ts'
 import type { ObjectName } from './object-names.ts'
 
-/** The files that are uploaded with a segment. Kafka: RemoteStorageManager.IndexType */
+/**
+ * The kinds of files that are uploaded beside a segment's `.log`. Kafka:
+ * RemoteStorageManager.IndexType
+ */
 export type IndexKind = 'offset' | 'timestamp' | 'transaction' | 'producerSnapshot' | 'leaderEpoch'
 
-/** What is needed to place a segment in the log. Kafka: RemoteLogSegmentMetadata */
+/** The facts that are needed to place a segment in the log. Kafka: RemoteLogSegmentMetadata */
 export interface SegmentFacts {
-  /** Included. */
+  /** The last offset of the segment, which is included. */
   readonly lastOffset: bigint
   readonly maxTimestamp: bigint
-  /** The leader epochs of its records, in rising order; none if they are not known. */
+  /** The leader epochs of the segment's records in ascending order. Empty if they are not known. */
   readonly epochs: readonly EpochEntry[]
-  /** As Kafka wrote it. */
+  /** The size of the segment as Kafka wrote it, before any compression or encryption. */
   readonly sizeInBytes: number
-  /** False only if it surely has no aborted transactions. */
+  /**
+   * Whether the segment may have a transaction index. It is false only if the segment certainly has
+   * no aborted transactions.
+   */
   readonly hasTxnIndex: boolean
 }
 
-/** What the segments of all buckets of a command share. */
+/** The state that the remote segments of all buckets of a command share. */
 export interface RemoteContext {
   readonly keys: RemoteKeys
-  /** For chunks and indexes that were decoded. */
+  /** The cache for decoded chunks and indexes. */
   readonly cache: ByteCache
-  /** Takes damaged parts of objects, which then read as zeros. Without it they are thrown. */
+  /**
+   * Receives the error for each damaged part of an object, which then reads as zeros. If undefined,
+   * the error is thrown.
+   */
   readonly onDamage: ((error: CorruptObjectError) => void) | undefined
   readonly onNote: (text: string) => void
 }
 
-/** The objects of one segment in a bucket. Nothing is requested before it is needed. All methods throw CorruptObjectError. */
+/**
+ * One segment in tiered storage, which consists of several objects. Each subclass reads the layout
+ * of one uploader. Nothing is requested before it is needed. All methods may throw
+ * CorruptObjectError.
+ */
 export abstract class RemoteSegment {
   readonly baseOffset: bigint
   readonly id: string | undefined
-  /** By suffix. */
+  /** The segment's objects, keyed by their suffix. */
   readonly objects = new Map<string, StoredObject>()
   protected readonly store: CachedStore
   protected readonly context: RemoteContext
@@ -57,32 +70,38 @@ export abstract class RemoteSegment {
   /** The suffixes of the objects that every segment has. */
   protected abstract get suffixes(): readonly string[]
 
-  /** Requests what {@link facts} needs, and does not wait. */
+  /** Starts the requests that {@link facts} needs, and does not wait for them. */
   abstract prefetch(): void
   abstract facts(): SegmentFacts
-  /** The `.log` file as Kafka wrote it. */
+  /** Returns the `.log` file as Kafka wrote it. */
   abstract log(): Bytes
-  /** A file as Kafka wrote it; an empty one if the segment has none. */
+  /**
+   * Returns an index or another side file as Kafka wrote it. The result is empty if the segment has
+   * no such file.
+   */
   abstract index(kind: IndexKind): Bytes
-  /** The name of the object that holds a file. */
+  /** Returns the name of the object that contains a side file. */
   abstract nameOfIndex(kind: IndexKind): string
 
-  /** The name of its `.log` object. */
+  /** The name of the segment's `.log` object. */
   get name(): string {
     return this.nameOf(LOG_SUFFIX)
   }
 
-  /** Whether its upload has finished. */
+  /** Whether the segment's upload has finished. */
   get isComplete(): boolean {
     return this.objects.has(this.lastSuffix)
   }
 
-  /** When the store last saw the object that is uploaded last. A copy of a bucket has new times. */
+  /**
+   * The modification time of the object that is uploaded last. In a copy of a bucket, it is the
+   * time of the copy.
+   */
   get modifiedMs(): number {
     return this.objects.get(this.lastSuffix)?.mtimeMs ?? 0
   }
 
-  /** The bytes of all its objects. */
+  /** The total size of the segment's objects in bytes. */
   get storedBytes(): number {
     return [...this.objects.values()].reduce((sum, { size }) => sum + size, 0)
   }
@@ -91,7 +110,7 @@ export abstract class RemoteSegment {
     return this.modifiedMs
   }
 
-  /** Throws if an object is missing, or has another size than it should. No records are read. */
+  /** Throws if an object is missing or has the wrong size. No records are read. */
   checkObjects(): void {
     for (const suffix of this.suffixes) this.open(suffix)
   }
@@ -116,7 +135,10 @@ export function truncatedError(file: string, size: number, expected: number): Co
   )
 }
 
-/** Runs `read`. If that meets damage and the context takes it, `target` gets zeros, which the readers of logs pass as damage. */
+/**
+ * Runs `read`, which fills `target`. If it meets damage and the context has `onDamage`, the damage
+ * is reported there and `target` is filled with zeros, which log readers skip as a damaged range.
+ */
 export function orZeros(context: RemoteContext, target: Uint8Array, read: () => void): void {
   try {
     read()
@@ -127,7 +149,7 @@ export function orZeros(context: RemoteContext, target: Uint8Array, read: () => 
   }
 }
 
-/** The result of `read`, or the damage that it has met. */
+/** Returns the result of `read`, or the CorruptObjectError that it has thrown. */
 export function orDamage<T>(read: () => T): T | CorruptObjectError {
   try {
     return read()

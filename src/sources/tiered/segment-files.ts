@@ -1,3 +1,7 @@
+/**
+ * Presents the objects of a remote segment as the files that Kafka had on the disk, so that the
+ * ordinary segment code can read them.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import { CorruptCheckpointError, CorruptObjectError } from '../../base/errors.ts'
 import {
@@ -17,22 +21,24 @@ import { bufferOf, type Bytes, NO_BYTES } from '../objects/bytes.ts'
 import { type Mounted, type MountedFile, ReadOnlyMount } from '../objects/read-only-mount.ts'
 import type { IndexKind, RemoteSegment } from './remote-segment.ts'
 
-/** A file of a partition directory that a bucket provides. */
+/** A virtual file in a partition directory, whose bytes come from a bucket. */
 export interface RemoteFile extends MountedFile {
-  /** The name of the object that it comes from. */
+  /** The name of the object from which the file comes. Undefined for a file that is generated. */
   readonly object?: string | undefined
-  /** Of a `.log` file. */
+  /** Returns the largest timestamp in the segment. Only a `.log` file may have this method. */
   maxTimestamp?(): bigint
 }
 
-/** The indexes that a partition directory has under the name of their segment. */
+/** The suffixes of the indexes that a partition directory has under the name of their segment. */
 export const INDEX_SUFFIXES = {
   offset: OFFSET_INDEX_SUFFIX,
   timestamp: TIME_INDEX_SUFFIX,
   transaction: TXN_INDEX_SUFFIX,
 } as const
 
-/** Where the engine's readers find a remote segment that is looked at by itself. It exists only for them. */
+/**
+ * The virtual directory in which a single remote segment is opened. It does not exist on the disk.
+ */
 const SCRATCH_DIR = resolve('/remote-segment')
 
 export function remoteFile(
@@ -50,7 +56,9 @@ export function segmentFileName(baseOffset: bigint, suffix: string): string {
   return logFileName(baseOffset).slice(0, -LOG_SUFFIX.length) + suffix
 }
 
-/** A whole segment and its indexes, under the names that Kafka gives them on the disk. */
+/**
+ * Returns a whole segment and its indexes, keyed by the names that Kafka gives them on the disk.
+ */
 export function segmentFiles(segment: RemoteSegment): Map<string, RemoteFile> {
   const { baseOffset } = segment
   const files = new Map([[logFileName(baseOffset), remoteFile(() => segment.log(), segment)]])
@@ -62,7 +70,7 @@ export function segmentFiles(segment: RemoteSegment): Map<string, RemoteFile> {
   return files
 }
 
-/** A file system with one more directory, which holds `files`. */
+/** Returns the disk with one additional virtual directory, which contains `files`. */
 export function withDirectory(dir: string, files: ReadonlyMap<string, MountedFile>): FileSystem {
   return new (class extends ReadOnlyMount {
     protected find(path: string): Mounted {
@@ -72,13 +80,16 @@ export function withDirectory(dir: string, files: ReadonlyMap<string, MountedFil
   })(diskFileSystem)
 }
 
-/** Opens a remote segment with the engine. Its files need no closing. */
+/** Opens a remote segment as a read-only `LogSegment`. It need not be closed. */
 export function openSegment(segment: RemoteSegment): LogSegment {
   const fs = withDirectory(SCRATCH_DIR, segmentFiles(segment))
   return LogSegment.open(readingContext(fs, SCRATCH_DIR), segment.baseOffset)
 }
 
-/** The leader epochs of the partition up to the end of a segment. Throws CorruptObjectError. */
+/**
+ * Returns the leader epochs of the partition up to the end of a segment, as they were uploaded with
+ * it. Throws CorruptObjectError.
+ */
 export function historyOf(segment: RemoteSegment): readonly EpochEntry[] {
   const bytes = bufferOf(segment.index('leaderEpoch'))
   const file = segment.nameOfIndex('leaderEpoch')

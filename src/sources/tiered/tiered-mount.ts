@@ -4,20 +4,31 @@ import { type Mounted, ReadOnlyMount } from '../objects/read-only-mount.ts'
 import { PartitionView } from './partition-view.ts'
 import type { RemoteFile } from './segment-files.ts'
 
-/** A partition directory with files from a bucket: a partition's log, or one segment by itself. */
+/**
+ * A partition directory with files from a bucket: either a partition's log, or a single segment.
+ */
 export type TieredDirectory = PartitionView | { readonly files: ReadonlyMap<string, RemoteFile> }
 
-/** A directory of which some or all partition directories come from a bucket. */
+/** A directory in which some or all partition directories come from a bucket. */
 export interface TieredParent {
-  /** Takes the place of what the directory really holds; absent if that stays. */
+  /**
+   * Returns the names that replace the directory's real entries. If absent, the real entries are
+   * listed.
+   */
   readonly names?: () => Iterable<string>
-  /** Called once for each name. Undefined leaves it as it is. */
+  /**
+   * Returns the virtual partition directory with a name, or undefined to leave that entry as it is.
+   * It is called once for each name.
+   */
   readonly open: (name: string) => TieredDirectory | undefined
 }
 
-/** Shows partitions of tiered storage as ordinary partition directories. */
+/**
+ * A file system layer that presents the partitions of tiered storage as ordinary, read-only
+ * partition directories.
+ */
 export class TieredMount extends ReadOnlyMount {
-  /** By absolute path. */
+  /** The directories that contain such partitions, keyed by absolute path. */
   readonly #parents: ReadonlyMap<string, TieredParent>
   readonly #opened = new Map<string, TieredDirectory | undefined>()
 
@@ -26,7 +37,10 @@ export class TieredMount extends ReadOnlyMount {
     this.#parents = parents
   }
 
-  /** The partitions that have been looked at, by the absolute paths of their directories. */
+  /**
+   * The views of the partitions that have been accessed, keyed by the absolute paths of their
+   * directories.
+   */
   get views(): ReadonlyMap<string, PartitionView> {
     return new Map(
       [...this.#opened].filter(
@@ -35,7 +49,7 @@ export class TieredMount extends ReadOnlyMount {
     )
   }
 
-  /** @param dir absolute */
+  /** Returns the virtual partition directory at an absolute path, or undefined if there is none. */
   directoryAt(dir: string): TieredDirectory | undefined {
     const parent = this.#parents.get(dirname(dir))
     if (parent !== undefined && !this.#opened.has(dir))
@@ -43,7 +57,10 @@ export class TieredMount extends ReadOnlyMount {
     return this.#opened.get(dir)
   }
 
-  /** The file at an absolute path, if it comes from a bucket and its directory has been looked at. */
+  /**
+   * Returns the file at an absolute path if it comes from a bucket and its directory has already
+   * been accessed.
+   */
   fileAt(path: string): RemoteFile | undefined {
     return this.#opened.get(dirname(path))?.files.get(basename(path))
   }
