@@ -108,16 +108,16 @@ export const REINDEXING: SideRepairKind<ReindexOptions> = {
  * Rebuilds the indexes and producer snapshots from the segments, as recovery would if there were
  * none, and replaces each file that differs as a whole. The change of a valid file is marked as
  * routine, which means that it is no sign of damage. The leader epochs, the topic id,
- * `meta.properties` and the checkpoints of the log directory are rebuilt only if they cannot be
- * read. No other file is touched.
+ * `meta.properties` and the checkpoints of the log directory are rebuilt only if they are lost or
+ * unusable. No other file is touched.
  *
  * A snapshot that does not contradict the log stays. It may have forgotten producers that have
  * expired, and may know of batches that compaction or retention has removed since.
  *
- * If recovery would have to truncate or change a segment, or the log has lost offsets, only the
- * unreadable files are rebuilt, because recovery cannot begin without them. If there are none, it
- * throws RepairRefusedError. Nothing is changed then, except for the files of a log directory that
- * the user named.
+ * If recovery would have to truncate or change a segment, or the log has lost offsets, only those
+ * lost or unusable files are rebuilt, because recovery cannot begin without them. If there are
+ * none, it throws RepairRefusedError. Nothing is changed then, except for the files of a log
+ * directory that the user named.
  */
 export function reindexPartition(target: RepairTarget, options: ReindexOptions): RepairResult {
   let rebuilt: OverlayFileSystem | undefined
