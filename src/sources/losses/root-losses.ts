@@ -172,8 +172,8 @@ export function unservedNote({ path, absence }: LogAbsence): string {
 /**
  * Refuses to continue with logs that have provably lost records. An unsynced tail, which an
  * ordinary power cut takes, needs no consent.
- * @param ways the part of the hint that follows the proposed repair, with the alternatives that
- * lose less than `--accept-loss`
+ * @param ways the end of the hint, after the proposed repair. It names `--accept-loss` and any
+ * alternative that loses less.
  * @throws LossNotAcceptedError
  */
 export function ensureNoneLost(absences: readonly LogAbsence[], ways: string): void {

@@ -228,7 +228,8 @@ export class Bucket {
 
   /**
    * Registers the location itself as the directory of one partition. It may be a copy with any
-   * name, so a manifest is preferred to the name where necessary.
+   * name, so a manifest identifies the partition unless the path has the form
+   * TOPIC-TOPICID/PARTITION.
    */
   #addOwnPartition(): void {
     const { key } = this.location
