@@ -1,6 +1,17 @@
-/** Decides the fate of offsets that no segment has. docs/reference/losses.md has the outline for users. */
+/**
+ * Decides whether offsets that no segment holds were removed on purpose (by retention, compaction
+ * or `erase`), are lost, or cannot be judged. There is one rule set for each place: before the
+ * first segment, between two segments, and after the last batch.
+ *
+ * The functions read no files. The facts are gathered by storage/segments/loss-proof.ts for a plain
+ * `Log`, and by sources/losses for the commands. docs/reference/losses.md describes the rules for
+ * users.
+ */
 
-/** What shows the fate of offsets. */
+/**
+ * The evidence on which a verdict rests. sources/losses/absence.ts turns it into the reason that a
+ * message gives.
+ */
 export type Evidence =
   | 'log-start'
   | 'compaction'
@@ -21,7 +32,10 @@ export type Evidence =
   | 'directory'
 
 export interface Verdict {
-  /** `removed` is on purpose. `unknown` is neither proven nor explained. */
+  /**
+   * `removed` means removed on purpose. `unknown` means that a loss is neither proven nor ruled
+   * out.
+   */
   readonly fate: 'lost' | 'removed' | 'unknown'
   readonly evidence: Evidence
 }
@@ -30,58 +44,104 @@ const lost = (evidence: Evidence): Verdict => ({ fate: 'lost', evidence })
 const removed = (evidence: Evidence): Verdict => ({ fate: 'removed', evidence })
 const unknown = (evidence: Evidence): Verdict => ({ fate: 'unknown', evidence })
 
-/** What is known of the offsets before the first segment, above the log start offset. */
+/** The facts about the offsets between the log start offset and the first segment. */
 export interface StartFacts {
-  /** The index of an earlier segment is left. Retention removes it with its log. */
+  /**
+   * Whether the index of an earlier segment is left. Retention would have removed it together with
+   * its `.log`.
+   */
   readonly isIndexed: boolean
-  /** The log is a live partition of a log directory, whose checkpoints rule out tiered storage. */
+  /**
+   * Whether the log is a live partition of a log directory whose checkpoints rule out tiered
+   * storage.
+   */
   readonly isCheckpointed: boolean
-  /** The first segment still has its snapshot. Loading removes that, and the renamed files that would show a deletion. */
+  /**
+   * Whether the first segment still has its producer snapshot. Loading the log removes that, and
+   * also the renamed files that would show a deletion.
+   */
   readonly hasSnapshot: boolean
 }
 
-/** Judges a start that an index or the leader epochs place before the first segment. */
+/**
+ * Judges the offsets before the first segment, when an index or the leader epochs show that the log
+ * began earlier.
+ */
 export function judgeStart({ isIndexed, isCheckpointed, hasSnapshot }: StartFacts): Verdict {
   if (isIndexed) return lost('index')
   return isCheckpointed && hasSnapshot ? lost('epochs') : unknown('epochs-alone')
 }
 
-/** What is known of the offsets between the last batch of a segment and the next segment. */
+/** The facts about the offsets between the last batch of a segment and the next segment. */
 export interface GapFacts {
-  /** A topic is `compacted` if a config, an earlier config or a cleaner's checkpoint says so. */
+  /**
+   * The topic's cleanup policy. It is `compacted` if a config, an earlier config or a cleaner's
+   * checkpoint says so.
+   */
   readonly policy: 'compacted' | 'delete' | 'unknown'
-  /** Where the cleaner's checkpoint of this replica lies. It is `in` the gap only if a snapshot shows that a segment began there. */
+  /**
+   * The position of this replica's cleaner checkpoint relative to the gap. It counts as `in` the
+   * gap only if a snapshot shows that a segment began there.
+   */
   readonly checkpoint: 'none' | 'before' | 'in' | 'after'
-  /** An index names some of the offsets. The cleaner and `erase` remove or rebuild all indexes. */
+  /**
+   * Whether an index names some of the offsets. The cleaner and `erase` remove or rebuild all
+   * indexes, so they leave no such entry.
+   */
   readonly isIndexed: boolean
   /**
-   * A producer snapshot is `naming` if it shows that this replica has had some of the offsets. One `at-start` shows only that the
-   * log was rolled or closed there: a follower leaves it where it stops, and its leader may compact the next offsets meanwhile.
+   * The evidence of the producer snapshots. With `naming`, a snapshot shows that this replica has
+   * had some of the offsets. With `at-start`, a snapshot shows only that the log was rolled or
+   * closed at the start of the gap: a follower leaves one where it stops, and its leader may
+   * compact the next offsets meanwhile.
    */
   readonly snapshot: 'none' | 'at-start' | 'naming'
-  /** The snapshot after the gap names a batch in it, so this log has had some of the offsets. */
+  /**
+   * Whether the snapshot after the gap names a batch inside it, which shows that this log has had
+   * some of the offsets.
+   */
   readonly isNamedLater: boolean
-  /** The metadata gives the partition no other replica, so the log is no follower's. */
+  /**
+   * Whether the metadata gives the partition no other replica, so that the log is not a follower's.
+   */
   readonly isOnlyReplica: boolean
-  /** The only replica was the leader in the epoch of the gap, so it has not copied the gap. */
+  /**
+   * Whether the only replica was the leader in the epoch of the gap, so that it cannot have copied
+   * the gap from another.
+   */
   readonly wasLeader: boolean
-  /** Another replica with the same history has some of the offsets. */
+  /** Whether another replica with the same history has some of the offsets. */
   readonly isInReplica: boolean
   /**
-   * Whether the gap is a segment without batches. A `mark` has the time that `adopt`, `mirror`
-   * and an accepted loss give it; the markers that replace lost ones count as one too. A `rolled` one has the snapshot of its roll, and a `bare` one has neither.
+   * Whether the gap is a segment without batches, and of which kind.
+   *
+   * - `mark`: the segment has the modification time in 1970 with which `adopt`, `mirror` and an
+   *   accepted loss mark a known gap. Transaction markers that were added to replace lost ones
+   *   count as a mark too.
+   * - `rolled`: the segment has the producer snapshot of its roll.
+   * - `bare`: the segment has neither.
    */
   readonly emptySegment: 'none' | 'mark' | 'rolled' | 'bare'
   /**
-   * A pass of the cleaner may have left the gap, and has not moved its checkpoint yet. The gap is an empty segment as a pass leaves
-   * it, or it has a snapshot, which a restart also leaves, and the files show that the cleaner has passed it.
+   * Whether a pass of the cleaner may have left the gap without having moved its checkpoint yet.
+   * The gap is then an empty segment as a pass leaves it, or it has a snapshot (which a restart
+   * also leaves) and the files show that the cleaner has passed it.
    */
   readonly mayBeInPass: boolean
-  /** Records were removed from within a segment nearby, and no backup shows that `erase` did it. */
+  /**
+   * Whether records were removed from within a nearby segment, and no backup shows that `erase` did
+   * it.
+   */
   readonly isNearRewritten: boolean
-  /** The other gaps between segments nearby that no file names. `erase` leaves none. */
+  /**
+   * The number of other gaps between nearby segments that no file names. `erase` leaves no such
+   * gaps.
+   */
   readonly otherGapCount: number
-  /** The cleaner's checkpoint file is gone, which alone shows compaction by a broker's default. */
+  /**
+   * Whether the cleaner's checkpoint file is missing. That file is the only evidence of compaction
+   * that a broker's default config has turned on.
+   */
   readonly lacksCheckpointFile: boolean
 }
 
@@ -102,14 +162,18 @@ export const UNKNOWN_GAP: GapFacts = {
   lacksCheckpointFile: false,
 }
 
-/** One other gap may be a second lost segment. */
+/**
+ * The number of other nearby gaps from which a gap is attributed to compaction. A single other gap
+ * may just be a second lost segment.
+ */
 export const GAPS_OF_CLEANER = 2
 
 /**
- * The first rule that applies decides. Proof of a loss goes before the signs of a cleaner.
+ * Judges a gap between two segments. The first rule that applies decides, and proof of a loss takes
+ * precedence over the signs of a cleaner.
  *
- * A segment below the cleaner's checkpoint that is lost together with its indexes leaves the same files as compaction does, so no
- * rule finds it.
+ * A segment below the cleaner's checkpoint that is lost together with its indexes leaves the same
+ * files as compaction does, so no rule finds it.
  */
 export function judgeGap(facts: GapFacts): Verdict {
   const { policy, checkpoint, snapshot, emptySegment, isNearRewritten, otherGapCount } = facts
@@ -117,10 +181,12 @@ export function judgeGap(facts: GapFacts): Verdict {
   const isInReplica = facts.isInReplica && policy !== 'compacted'
   // The snapshot of an empty segment counts only above a checkpoint, because a segment that the cleaner empties keeps its snapshot.
   const hasSnapshot = snapshot !== 'none' || (emptySegment === 'rolled' && checkpoint === 'before')
-  // An adopted log may have had a cleaner of which its new log directory knows nothing.
+  // A log that `adopt` has taken over may have been compacted before, without a trace in its new
+  // log directory.
   const mayBeAdopted = isOnlyReplica && !wasLeader
   const mayBeErased = otherGapCount === 0 && (policy === 'delete' || isInReplica)
-  // Beside a rewritten segment, a gap is the cleaner's, unless a snapshot lies in it or `erase` may have done the rewriting.
+  // The verdict where no rule proves a loss. Next to a rewritten segment, a gap is attributed to
+  // the cleaner, unless a snapshot lies in it or `erase` may have done the rewriting.
   const unproven =
     isNearRewritten && snapshot === 'none' && !mayBeErased
       ? removed('compaction')
@@ -128,7 +194,8 @@ export function judgeGap(facts: GapFacts): Verdict {
 
   if (facts.isIndexed) return lost('index')
   if (checkpoint === 'after') return removed('compaction')
-  // That the log has had the offsets proves nothing where its own cleaner may have worked since.
+  // Evidence that the log once had the offsets proves nothing if its own cleaner may have removed
+  // them since.
   if (isNearRewritten && policy !== 'delete') return unproven
   if (facts.mayBeInPass) return unknown('cleaning')
   if (checkpoint === 'in' && emptySegment !== 'mark') return lost('snapshot')
@@ -136,36 +203,56 @@ export function judgeGap(facts: GapFacts): Verdict {
   if (emptySegment === 'mark' || (emptySegment === 'bare' && mayBeAdopted)) return unproven
   if (snapshot === 'naming' || (hasSnapshot && isOnlyReplica)) return lost('snapshot')
   if (policy !== 'delete') return unproven
-  // The topic is not compacted as far as anything shows. That rules out a cleaner only if its checkpoint would have been kept.
+  // From here on, nothing shows that the topic is compacted. That rules out a cleaner only if its
+  // checkpoint would have been kept.
   if (isNearRewritten)
     return isNamedLater && !mayBeAdopted && !facts.lacksCheckpointFile ? lost('policy') : unproven
   if (isNamedLater || wasLeader) return lost('policy')
-  // A follower copies the gaps of its leader, but it makes no empty segments of them. The mark of an
-  // adoption loses its time in a copy, and gets a snapshot in a recovery.
+  // A follower copies the gaps of its leader, but makes no empty segments of them. In an adopted
+  // log, though, the empty segment may be a mark that has lost its time in a copy, and has got a
+  // snapshot in a recovery.
   if (emptySegment !== 'none') return mayBeAdopted ? unproven : lost('policy')
-  // Several gaps close together are what a follower has copied of a topic that was once compacted.
+  // Several gaps close together suggest that a follower has copied them from a topic that was once
+  // compacted.
   return otherGapCount < GAPS_OF_CLEANER ? lost('policy') : unproven
 }
 
-/** What is known of the offsets after the last intact batch, of which some other file knows. */
+/** The facts about offsets after the last intact batch that some other file names. */
 export interface EndFacts {
-  /** A snapshot, or both checkpoints, lie beyond the end. */
+  /**
+   * Whether a producer snapshot, or both checkpoints, lie beyond the end, which suggests that the
+   * log was closed at a later offset.
+   */
   readonly wasClosedLater: boolean
-  /** How many of the recovery point and the high watermark lie beyond the end. */
+  /**
+   * How many of the two checkpoints, the recovery point and the high watermark, lie beyond the end.
+   */
   readonly checkpoints: 'none' | 'one' | 'both'
-  /** The high watermark of a log that was not closed lies beyond the end. */
+  /** Whether the log was not closed, and its high watermark lies beyond the end. */
   readonly isCommitted: boolean
-  /** A later segment has an index and no log. */
+  /** Whether a later segment has an index but no `.log`. */
   readonly hasLostSegment: boolean
-  /** Such an index, the index of the last segment or damaged bytes show that the log went on. */
+  /**
+   * Whether such an index, the index of the last segment or damaged bytes show that the log
+   * continued.
+   */
   readonly isShown: boolean
-  /** The files are those that a follower leaves when it truncates inside a batch, and the replica is not known to be in sync. */
+  /**
+   * Whether the files are as a follower leaves them when it truncates inside a batch, and the
+   * replica is not known to be in sync.
+   */
   readonly mayBeCutInBatch: boolean
-  /** The later snapshot names a batch beyond the end, and no clean shutdown at the end has outdated it. */
+  /**
+   * Whether the later snapshot names a batch beyond the end, and no clean shutdown at the end has
+   * outdated it.
+   */
   readonly hasLaterProducer: boolean
 }
 
-/** One file alone may be wrong, or newer than the log in the copy of a running broker's directory, so a loss needs two. */
+/**
+ * Judges the offsets after the last intact batch. A loss needs the evidence of two files, because
+ * one alone may be wrong, or may be newer than the log in a copy of a running broker's directory.
+ */
 export function judgeEnd(facts: EndFacts): Verdict {
   const { checkpoints, isShown, mayBeCutInBatch, hasLaterProducer } = facts
   if (facts.wasClosedLater) {

@@ -1,3 +1,8 @@
+/**
+ * The recovery of one segment after an unclean shutdown: it validates the batches, rebuilds the
+ * indexes, replays the producer state and truncates an invalid tail. `LogSegment.recoverAfter`
+ * calls it.
+ */
 import { CorruptBatchError, InvalidRecordError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { offsetAfter } from '../../records/batches.ts'
@@ -15,7 +20,10 @@ import type { VerifiedLogs } from './verified-logs.ts'
 import type { TimestampOffset } from './time-index.ts'
 import type { IndexState } from '../checkpoints/own-checkpoint.ts'
 
-/** Of a log, in one step: some milliseconds if its batches are tiny. */
+/**
+ * The number of bytes of a segment that are recovered in one step, which takes some milliseconds if
+ * its batches are tiny.
+ */
 const STEP_BYTES = 256 * 1024
 
 /** The parts of a segment that recovery works on. */
@@ -25,12 +33,18 @@ export interface RecoverableSegment {
   readonly indexes: SegmentIndexes
   readonly indexIntervalBytes: number
   ensureOffsetInRange(offset: bigint, position: number): void
-  /** The largest timestamp once one more batch is known. */
+  /**
+   * Takes one more batch's timestamp into account, and returns the segment's largest timestamp so
+   * far.
+   */
   raiseMaxTimestamp(timestamp: bigint, offset: bigint): TimestampOffset
   updateTxnIndex(completed: CompletedTxn, lastStableOffset: bigint): void
 }
 
-/** The first part of a segment, which is on the disk with its index entries, and has no producers. */
+/**
+ * A first part of a segment that recovery can skip, because it is durable together with its index
+ * entries, and has no batches with a producer id.
+ */
 export interface SyncedPart extends IndexState {
   /** The base offset of the segment. */
   readonly segment: bigint
@@ -38,7 +52,10 @@ export interface SyncedPart extends IndexState {
   readonly endOffset: bigint
 }
 
-/** Where a log ends with a batch that no read gets past, although its checksum may be right. */
+/**
+ * The place at which a log ends with a batch that no read can get past, although its checksum may
+ * be correct.
+ */
 export interface UnreadableEnd {
   /** The base offset of the segment. */
   readonly segment: bigint
@@ -47,21 +64,30 @@ export interface UnreadableEnd {
 }
 
 export interface RecoveryParams {
-  /** The position of the first batch to check. The indexes have the entries of those before it. */
+  /**
+   * The position of the first batch to check. The indexes already have the entries of the batches
+   * before it.
+   */
   readonly start: number
   readonly producerState: ProducerState
-  /** The caller writes their file. */
+  /**
+   * The leader epochs, to which recovery adds those that it finds. The caller writes their file.
+   */
   readonly leaderEpochs: LeaderEpochs
-  /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
+  /**
+   * Called before the segment is truncated, with the number of bytes to be removed and the problem
+   * at the first of them.
+   */
   readonly beforeCut: (bytes: number, reason: string) => void
   readonly verifiedLogs: VerifiedLogs | undefined
-  /** The segment is cut there at the latest. */
+  /** A position at which the segment is truncated at the latest. */
   readonly unreadableEnd?: UnreadableEnd | undefined
 }
 
 /**
- * Checks the batches, fills the three indexes, and cuts the log after the last valid batch.
- * @returns bytes cut off
+ * Validates the batches, fills the three indexes, and truncates the segment after the last valid
+ * batch.
+ * @returns the number of bytes removed
  *
  * Kafka: storage/internals/log/LogSegment.java, recover
  */
@@ -144,7 +170,11 @@ export function* recoverSegment(
   })
 }
 
-/** @throws CorruptBatchError, also if the batch does not fit into the scanner's buffer */
+/**
+ * Verifies the size and checksum of the scanner's current batch, even if it is too large for the
+ * scanner's buffer.
+ * @throws CorruptBatchError
+ */
 export function ensureValid(batch: Batch, scanner: BatchScanner): void {
   if (batch.isComplete || (batch.magic >= 2 && batch.sizeInBytes < RECORD_BATCH_OVERHEAD)) {
     batch.ensureValid()
@@ -163,6 +193,7 @@ function replay(
   const completed = producerState.replay(batch.isControl ? scanner.whole(batch) : batch)
   if (completed === undefined) return
   segment.updateTxnIndex(completed, producerState.lastStableOffset(completed))
-  // This state only becomes a snapshot, which has no transactions that have ended.
+  // The transaction is dropped at once, because this state is only used for a snapshot, which holds
+  // no ended transactions.
   producerState.completeTxn(completed, completed.lastOffset + 1n)
 }

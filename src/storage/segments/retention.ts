@@ -1,7 +1,11 @@
+/**
+ * Decides which of a log's oldest segments may be deleted: by the log start offset, by
+ * `retention.bytes` and by `retention.ms`. storage/log/start.ts deletes them.
+ */
 import type { LogConfig } from '../config/log-config.ts'
 import type { LogSegment } from './segment.ts'
 
-/** What retention depends on. */
+/** The parts of a log on which retention depends. */
 export interface RetainedLog {
   readonly config: LogConfig
   readonly segments: readonly LogSegment[]
@@ -12,8 +16,8 @@ export interface RetainedLog {
 }
 
 /**
- * The oldest segments for which `isDoomed` holds, up to the first for which it does not. A segment stays that reaches
- * above the high watermark, and so does an empty last one.
+ * Returns the oldest segments for which `isDeletable` holds, up to the first for which it does not.
+ * A segment that reaches above the high watermark is kept, and so is an empty last segment.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, deletableSegments
  */
@@ -26,14 +30,15 @@ function deletablePrefix(
     const next = log.segments[index + 1]
     const upperBound = next?.baseOffset ?? log.logEndOffset
     if (log.highWatermark < upperBound || !isDoomed(segment, next)) break
-    // Kafka asks about an empty last segment too, and asking for its age creates its time index.
+    // This check comes after `isDeletable` on purpose. Kafka tests an empty last segment too, and
+    // asking for its age creates its time index.
     if (next === undefined && segment.size === 0) break
     doomed.push(segment)
   }
   return doomed
 }
 
-/** Segments that lie wholly below the log start. */
+/** Returns the segments that lie wholly below the log start offset. */
 export function deletableByLogStart(log: RetainedLog): readonly LogSegment[] {
   return deletablePrefix(
     log,
@@ -41,7 +46,7 @@ export function deletableByLogStart(log: RetainedLog): readonly LogSegment[] {
   )
 }
 
-/** Segments without which the log still has `retention.bytes`. */
+/** Returns the oldest segments without which the log still has at least `retention.bytes`. */
 export function deletableBySize(log: RetainedLog): readonly LogSegment[] {
   const { retentionBytes } = log.config
   let excess = BigInt(log.sizeInBytes) - retentionBytes
@@ -54,7 +59,7 @@ export function deletableBySize(log: RetainedLog): readonly LogSegment[] {
   })
 }
 
-/** Segments whose newest record is older than `retention.ms`. */
+/** Returns the oldest segments whose newest record is older than `retention.ms`. */
 export function deletableByTime(log: RetainedLog, now: bigint): readonly LogSegment[] {
   const { retentionMs } = log.config
   if (retentionMs < 0n) return []

@@ -1,4 +1,7 @@
-/** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
+/**
+ * Finds the end offset and the largest timestamp of a segment, by scanning the batch headers after
+ * the last entries of its indexes.
+ */
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -10,15 +13,17 @@ import type { TimestampOffset } from './time-index.ts'
 import { type BatchPosition, HEADERS_PER_STEP } from './positions.ts'
 import { findUntrimmedTime, type IndexedSegment, lastIndexedOffset } from './untrimmed-indexes.ts'
 
-/** What a walk needs of a segment. */
+/** The parts of a segment that these scans need. */
 interface WalkedSegment extends IndexedSegment {
   readonly isReadOnly: boolean
   translateOffsetAsKafka(offset: bigint): BatchPosition | undefined
 }
 
 /**
- * The last entry of the time index, unless a batch after it has a larger timestamp.
- * @param cut what it would be after a truncation to that offset, whose batch begins at that position
+ * Returns the segment's largest timestamp with its offset: the last entry of the time index, unless
+ * a later batch has a larger timestamp.
+ * @param cut if given, the result is as it would be after a truncation to `cut.offset`, whose batch
+ * begins at `cut.position`
  */
 export function* readLargestTimestamp(
   segment: WalkedSegment,
@@ -40,7 +45,10 @@ export function* readLargestTimestamp(
   return largest
 }
 
-/** See `LogSegment.readNextOffset`. The last entry of the index may lie millions of batches before the end. */
+/**
+ * Implements `LogSegment.readNextOffset` in steps, because the last index entry may lie millions of
+ * batches before the end.
+ */
 export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   let next = segment.baseOffset
   let scanner: BatchScanner | undefined
@@ -48,14 +56,15 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   try {
     const first = segment.translateOffsetAsKafka(lastIndexedOffset(segment))
     if (first === undefined && !segment.isReadOnly) return next
-    // Read-only, the batches before an index entry still count if its own batch is cut short.
+    // In a read-only segment, the batches before an index entry still count if the entry's own
+    // batch is incomplete.
     scanner = segment.scanner({ start: first?.position ?? 0, read: 'headers' })
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       next = offsetAfter(batch)
       if (++count % HEADERS_PER_STEP === 0) yield
     }
   } catch (error) {
-    // Read-only, the log ends before the damage; reading further reports it.
+    // A read-only log ends before the damage, which a later read of it reports.
     if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
   } finally {
     scanner?.close()
@@ -76,7 +85,11 @@ export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   return isKnown && scanner.position === scanner.end
 }
 
-/** Where a segment ends once it is cut at an offset. That is earlier inside a batch, and after a gap. */
+/**
+ * Returns the offset after the last batch that a truncation to `offset` leaves in a segment. That
+ * is below `offset` if `offset` lies inside a batch or after a gap. Returns 0 without a segment,
+ * and `offset` if the segment is damaged.
+ */
 export function endBelow(segment: IndexedSegment | undefined, offset: bigint): bigint {
   if (segment === undefined) return 0n
   const read = (): bigint => {

@@ -1,20 +1,37 @@
+/**
+ * Protects the broker from running out of memory through too many segments. With `segment.ms=1`,
+ * for example, each batch begins a segment, and Kafka dies once it cannot map more index files.
+ * Here a log that has too many stops rolling small segments (`shouldRoll` in storage/log/roll.ts).
+ */
 import { getHeapStatistics } from 'node:v8'
 import { performance } from '../../base/platform/timers.ts'
 
-/** An open segment takes a quarter of it. */
+/** The heap budget per segment. An open segment uses about 5 KB. */
 const HEAP_BYTES_A_SEGMENT = 20_000
-/** A log is closed in one step, and a fetch of committed records looks at all later segments. */
+/**
+ * The most segments of one log. It is limited because a log is closed in a single step, and a
+ * `read_committed` fetch looks at all later segments.
+ */
 const MAX_PER_LOG = 2000
-/** To count them takes a look at every log. */
+/**
+ * The time for which the total number of segments is cached, because counting them visits every
+ * log.
+ */
 const COUNT_MS = 1000
-/** Logs keep the larger shares that they had among fewer. At so many times the limit no log has a share. */
+/**
+ * Each log may use `maxSegments / logCount` segments. Older logs can exceed that, having got their
+ * share when there were fewer logs, so no log may roll a small segment once the total reaches this
+ * many times the limit.
+ */
 const MAX_EXCESS = 1.25
 
 /**
- * Returns `LogOptions.hasTooManySegments` for each log of a log directory, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
- * ends when it cannot map more index files.
- * @param tell called for the first log that meets the limit, with what the operator should know
- * @param most segments of all logs together; above it, those with more than their share have too many
+ * Returns a function that gives the `LogOptions.hasTooManySegments` callback for each log of a log
+ * directory, by the log's `topic-partition`.
+ * @param warn called once, with a message for the operator, for the first log that reaches the
+ * limit
+ * @param maxSegments the limit for all logs together; once it is reached, the logs with more than
+ * an equal share have too many
  */
 export function segmentLimit(
   logs: ReadonlyMap<string, { readonly log: { readonly segments: readonly unknown[] } }>,

@@ -37,7 +37,7 @@ export class LogSegments {
     return sizeOfSegments(this.#segments)
   }
 
-  /** Adds a segment; one with the same base is replaced, and returned. */
+  /** Adds a segment. If there is one with the same base offset, it is replaced and returned. */
   add(segment: LogSegment): LogSegment | undefined {
     const at = this.#floorIndex(segment.baseOffset)
     const existing = this.#segments[at]
@@ -55,7 +55,7 @@ export class LogSegments {
       this.#segments = this.#segments.toSpliced(at, 1)
   }
 
-  /** As {@link remove} for each, but in one pass. */
+  /** Removes several segments, like {@link remove}, but in one pass. */
   removeAll(doomed: readonly LogSegment[]): void {
     if (doomed.length === 0) return
     const bases = new Set(doomed.map(({ baseOffset }) => baseOffset))
@@ -86,14 +86,20 @@ export class LogSegments {
     return this.#segments[this.#floorIndex(offset - 1n)]
   }
 
-  /** Segments from the one that holds `from` up to bases below `to`. */
+  /**
+   * Returns the segments from the one that holds `from` up to the last one whose base offset is
+   * below `to`. Without `to`, the range reaches to the end.
+   */
   range(from: bigint, to?: bigint): readonly LogSegment[] {
     if (to !== undefined && from >= to) return []
     const start = Math.max(this.#floorIndex(from), 0)
     return this.#segments.slice(start, to === undefined ? undefined : this.#floorIndex(to - 1n) + 1)
   }
 
-  /** Index of the greatest base at or below `offset`, -1 if there is none. */
+  /**
+   * Returns the index of the segment with the greatest base offset at or below `offset`, or -1 if
+   * there is none.
+   */
   #floorIndex(offset: bigint): number {
     let low = 0
     let high = this.#segments.length

@@ -24,9 +24,11 @@ export interface TimestampOffset {
 }
 
 /**
- * Invariants: timestamps strictly rise, offsets do not fall; each offset is within 2^31-1 of the base offset;
- * `entries <= maxEntries`, and the last slot is for the entry that closes the segment.
- * Opened with {@link TimeIndex.open}; the caller closes it.
+ * The time index of a segment. Open it with {@link TimeIndex.open}, and close it afterwards.
+ *
+ * Its timestamps strictly rise, and its offsets do not fall. Each offset is within 2^31-1 of the
+ * base offset. `entries <= maxEntries`, and the last slot is reserved for the entry that is added
+ * when the segment is closed.
  */
 export class TimeIndex extends IndexFile {
   #lastEntry: TimestampOffset
@@ -52,7 +54,10 @@ export class TimeIndex extends IndexFile {
     return this.#lastEntry
   }
 
-  /** Without the slot for the closing entry: when only that is left, it is time to roll the segment. */
+  /**
+   * The number of entries that can still be added, not counting the slot for the closing entry.
+   * When only that slot is left, the segment must roll.
+   */
   override get room(): number {
     return this.maxEntries - this.entries - 1
   }
@@ -117,7 +122,10 @@ export class TimeIndex extends IndexFile {
     this.truncateToEntries(this.#countBelow(offset))
   }
 
-  /** What {@link lastEntry} would be after {@link truncateTo}. */
+  /**
+   * Returns the entry that would be the {@link lastEntry} after {@link truncateTo} with this
+   * offset.
+   */
   lastBelow(offset: bigint): TimestampOffset {
     return this.#lastOf(this.#countBelow(offset))
   }

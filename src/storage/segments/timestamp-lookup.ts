@@ -1,3 +1,7 @@
+/**
+ * Finds the offset for a timestamp, as a ListOffsets request does. This implements
+ * `Log.offsetForTimestamp`, in short steps between which the log may change.
+ */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { highest } from '../../base/collections/highest.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -9,41 +13,45 @@ import type { LogSegment } from './segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
 import { findUntrimmedTime } from './untrimmed-indexes.ts'
 
-/** The targets of `Log.offsetForTimestamp` that are not times. */
+/**
+ * The special targets of `Log.offsetForTimestamp`, which are not times, with the values of Kafka's
+ * ListOffsets.
+ */
 export const LATEST_TIMESTAMP = -1n
 export const EARLIEST_TIMESTAMP = -2n
 export const MAX_TIMESTAMP = -3n
 export const EARLIEST_LOCAL_TIMESTAMP = -4n
 export const LATEST_TIERED_TIMESTAMP = -5n
-/** KIP-1023 */
+/** Asks for the first offset that has not been uploaded to tiered storage yet (KIP-1023). */
 export const EARLIEST_PENDING_UPLOAD_TIMESTAMP = -6n
 
-/** After so many records, or headers of batches, the caller gets a turn. */
+/** The number of records, or of batch headers, after which a search yields. */
 const READ_PER_STEP = 1000
 const SEGMENTS_PER_STEP = 50
 
 export interface OffsetForTimestamp {
   readonly timestamp: bigint
   readonly offset: bigint
-  /** Undefined if it is not known. */
+  /** The leader epoch of the offset, or undefined if it is not known. */
   readonly leaderEpoch: number | undefined
 }
 
 export interface TimestampLookupParams {
-  /** Gives the present segments, which retention and compaction change between the steps. */
+  /** Returns the current segments, which retention and compaction may change between steps. */
   readonly segments: () => readonly LogSegment[]
   readonly leaderEpochs: LeaderEpochs
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** Of a log that is joined to its tiered storage. */
+  /** The part of the log that is in tiered storage, if the log is read together with it. */
   readonly remote?: RemotePart | undefined
-  /** For large batches; without it nothing has to be waited for. */
+  /** Codecs that decompress large batches in another thread. Without them, no step has to wait. */
   readonly codecs?: BatchCodecs | undefined
 }
 
 /**
- * Lets segments learn their largest timestamps, up to the first that reaches `timestamp`. Each opens its time index for that, once:
- * a search through thousands of them is quick afterwards. Segments may be deleted meanwhile.
+ * Loads the largest timestamp of each segment, in steps, up to the first segment that reaches
+ * `timestamp`. Each segment opens its time index once for that, so that a search through thousands
+ * of them is quick afterwards. Segments may be deleted between steps.
  */
 export function* learnTimestamps(segments: readonly LogSegment[], timestamp: bigint): Steps<void> {
   if (timestamp < 0n && timestamp !== MAX_TIMESTAMP) return
@@ -93,8 +101,10 @@ export function* lookupTimestamp(
 }
 
 /**
- * A segment may reach a time and have no such record, because that was deleted, or because an empty segment counts with
- * the time of its file. Kafka 4.4 ends the search there (KAFKA-21317), and this one goes on.
+ * Finds the first record with `timestamp` or a later one. A segment's largest timestamp may reach
+ * that time although it has no such record, because the record was deleted, or because an empty
+ * segment counts with its file's modification time. Kafka 4.4 ends the search there (KAFKA-21317),
+ * and this function continues with the next segment.
  */
 function* findFirstFrom(
   timestamp: bigint,
@@ -114,7 +124,8 @@ function* findFirstFrom(
 }
 
 /**
- * The first record that has the largest timestamp among those that were not deleted. Kafka counts the deleted ones too.
+ * Finds the first record with the largest timestamp among those at or above the log start offset.
+ * Kafka counts the records below it too.
  */
 function* findNewest(params: TimestampLookupParams): Steps<OffsetForTimestamp | undefined> {
   const { segments, logStartOffset, codecs } = params
@@ -131,13 +142,16 @@ function* findNewest(params: TimestampLookupParams): Steps<OffsetForTimestamp | 
   return largest < 0n ? undefined : yield* findFirstFrom(largest, params)
 }
 
-/** The segment in which an offset belongs, and the later ones. */
+/** Returns the segment to which `offset` belongs, and all later ones. */
 function segmentsFrom(segments: readonly LogSegment[], offset: bigint): LogSegment[] {
   const below = countWhile(segments.length, (n) => (segments[n]?.baseOffset ?? 0n) <= offset)
   return segments.slice(Math.max(0, below - 1))
 }
 
-/** The largest timestamp of a segment's records from an offset on, which no index has; -1 if there is none. */
+/**
+ * Scans a segment for the largest timestamp of its records from `offset` on, which no index stores.
+ * Returns -1 if there is none.
+ */
 function* largestFrom(segment: LogSegment, offset: bigint, codecs?: BatchCodecs): Steps<bigint> {
   const start = segment.indexedPosition(highest(offset, segment.baseOffset))
   const release = segment.file.hold?.()
@@ -148,7 +162,8 @@ function* largestFrom(segment: LogSegment, offset: bigint, codecs?: BatchCodecs)
     for (let batch = scanner.nextLazy(); batch !== undefined; batch = scanner.nextLazy()) {
       if (++headers % READ_PER_STEP === 0) yield
       if (batch.lastOffset < offset || batch.maxTimestamp <= largest) continue
-      // The header of the first batch counts its deleted records too, and that of an emptied batch counts removed ones.
+      // The header's timestamp is trusted only after the first batch, whose header also covers
+      // records below `offset`, and not for an emptied batch, whose header covers removed records.
       if (largest >= 0n && batch.magic > 1 && (batch.count ?? 0) > 0) {
         largest = batch.maxTimestamp
         continue
@@ -174,8 +189,9 @@ function tieredOffset(timestamp: bigint, remote: RemotePart): bigint | undefined
 }
 
 /**
- * The first record at or after `startOffset` with a timestamp of `timestamp` or later.
- * A segment may have millions of batches, and a batch a million records. The log may change meanwhile, so the file is held.
+ * Finds a segment's first record at or after `startOffset` with a timestamp of `timestamp` or
+ * later. It works in steps, because a segment may have millions of batches, and a batch a million
+ * records. The log may change between steps, so the file is pinned open.
  */
 function* findOffsetInSteps(
   segment: LogSegment,
@@ -227,7 +243,7 @@ function findRecord(
   })
 }
 
-/** The first record that has the segment's largest timestamp. */
+/** Finds the first record that has the segment's largest timestamp. */
 function* findMaxTimestamp(
   segment: LogSegment,
   codecs?: BatchCodecs,

@@ -40,7 +40,7 @@ export interface AbortedTxn {
   readonly lastStableOffset: bigint
 }
 
-/** The entry that begins at `at`, whatever its version. */
+/** Decodes the entry that begins at `at`, without checking its version. */
 export function abortedTxnAt(bytes: DataView, at: number): AbortedTxn {
   return {
     producerId: bytes.getBigInt64(at + ABORTED_TXN_LAYOUT.producerId),
@@ -51,16 +51,18 @@ export function abortedTxnAt(bytes: DataView, at: number): AbortedTxn {
 }
 
 /**
- * Whether a reader of version 0 takes an entry of another one.
- * @param readsWhole see `EngineRules.readsWholeTxnVersion`
+ * Whether Kafka's reader, which knows only version 0, accepts an entry with this version.
+ * @param readsWhole whether the reader checks both bytes of the version; see
+ * `EngineRules.readsWholeTxnVersion`
  */
 export function takesTxnVersion(version: number, readsWhole: boolean): boolean {
   return readsWhole ? version === CURRENT_VERSION : version >> 8 <= CURRENT_VERSION
 }
 
 /**
- * @param place of `bytes`
- * @throws UnsupportedVersionError if a reader of version 0 must not read the entry at `at`
+ * Checks the version of the entry at `at`.
+ * @param place the file and position of `bytes`, for the error
+ * @throws UnsupportedVersionError if {@link takesTxnVersion} refuses the version
  */
 export function ensureTxnVersion(
   bytes: DataView,
@@ -94,7 +96,7 @@ export interface TransactionIndexOptions {
 
 export interface CollectedTxns<Txn = AbortedTxn> {
   readonly abortedTxns: readonly Txn[]
-  /** Whether later segments need not be asked. */
+  /** Whether the result is complete, so that the indexes of later segments need not be searched. */
   readonly isComplete: boolean
 }
 
@@ -103,17 +105,26 @@ interface EntryPlace {
   readonly at: number
 }
 
-/** Entries read at a time. */
+/**
+ * The number of entries in a chunk, which is the unit in which the index is read and summarized.
+ */
 const CHUNK_ENTRIES = 240
 const SCANNED = new Uint8Array(CHUNK_ENTRIES * ABORTED_TXN_BYTES)
 const CHUNKS_PER_STEP = 20
-/** Entries of one search whose markers do not rise. Zeros are such, and Kafka lists each as a transaction at offset 0. */
+/**
+ * The most entries with a marker offset that does not rise that one search accepts. A run of zeros
+ * gives such entries, and Kafka lists each as a transaction at offset 0.
+ */
 const MAX_OUT_OF_ORDER = 10_000
 
 /**
- * The aborted transactions whose markers lie in one segment, in the order of the markers.
- * No file exists until the first abort. Entries are written through at once; {@link TransactionIndex.flush}
- * makes them durable. Opened with {@link TransactionIndex.open}; who opens it closes it.
+ * The index of the aborted transactions whose markers lie in one segment, in the order of the
+ * markers. No file exists until the first abort. Entries are written to the file at once, and
+ * {@link TransactionIndex.flush} makes them durable. Open it with {@link TransactionIndex.open},
+ * and close it afterwards.
+ *
+ * Unlike Kafka, this class keeps a summary of each chunk of entries that it has seen, so that
+ * searches can skip most chunks.
  *
  * Kafka: storage/internals/log/TransactionIndex.java
  */
@@ -124,14 +135,26 @@ export class TransactionIndex {
   readonly #readsWholeVersion: boolean
   #path: string
   #file: OpenFile | undefined
-  /** Number of whole entries. Bytes after them, left by a torn write, are cut off before the next append. */
+  /**
+   * The number of whole entries. Any bytes after them, left by a torn write, are truncated before
+   * the next append.
+   */
   #entries: number
-  /** Of the entries that this object appended or kept; not read back when opening, as in Kafka. */
+  /**
+   * The marker offset of the last entry that this object has appended or kept in a truncation. As
+   * in Kafka, it is not read from the file on opening.
+   */
   #lastOffset: bigint | undefined
-  /** Of each chunk of the first `#notedCount` entries. While one transaction stays open, every search goes to the end of the index. */
+  /**
+   * The summary of each chunk of the first `#summarizedCount` entries. Without them, every search
+   * would read to the end of the index while one long transaction stays open.
+   */
   readonly #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
   #notedCount = 0
-  /** How many of the noted entries, from the first on, have rising markers, and the last of these. */
+  /**
+   * The number of summarized entries, from the first on, whose marker offsets rise, and the last of
+   * those offsets.
+   */
   #rising = { count: 0, marker: -1n }
 
   private constructor(
@@ -149,7 +172,7 @@ export class TransactionIndex {
     this.#entries = Math.floor((file?.size() ?? 0) / ABORTED_TXN_BYTES)
   }
 
-  /** Opens the index; an absent file is an empty one, and is not created. */
+  /** Opens the index. An absent file is an empty index, and is not created. */
   static open(
     fileSystem: FileSystem,
     path: string,
@@ -165,7 +188,7 @@ export class TransactionIndex {
     return this.#path
   }
 
-  /** Number of entries. */
+  /** The number of entries. */
   get entries(): number {
     return this.#entries
   }
@@ -190,6 +213,7 @@ export class TransactionIndex {
     this.#lastOffset = txn.lastOffset
   }
 
+  /** Adds entry `n` to the summaries, if it is the next one that they lack. */
   #note(n: number, txn: Omit<AbortedTxn, 'producerId'>): void {
     if (n !== this.#notedCount) return
     this.#notedCount++
@@ -205,7 +229,10 @@ export class TransactionIndex {
     if (lastStableOffset > chunk.greatestStableOffset) chunk.greatestStableOffset = lastStableOffset
   }
 
-  /** Reads the entries that no search has passed, a step for each 4800, so that later searches can skip most. */
+  /**
+   * Summarizes the entries that no search has read yet, with a step for each 4,800, so that later
+   * searches can skip most chunks.
+   */
   *survey(): Generator<void, void, void> {
     while (this.#notedCount < this.#entries) {
       let n = this.#notedCount
@@ -215,7 +242,10 @@ export class TransactionIndex {
     }
   }
 
-  /** After entries were removed. The chunks that stay whole keep their notes. */
+  /**
+   * Updates the summaries after the index was truncated to `entries`. The chunks that stay whole
+   * keep theirs.
+   */
   #keep(entries: number): void {
     const chunkCount = Math.floor(Math.min(entries, this.#notedCount) / CHUNK_ENTRIES)
     const wasNoted = entries <= this.#notedCount
@@ -228,12 +258,15 @@ export class TransactionIndex {
     if (wasNoted) runToCompletion(this.survey())
   }
 
-  /** The entries in order, from the one with this number on. */
+  /** Yields the entries in order, starting with entry number `first`. */
   *abortedTxns(first = 0): Generator<AbortedTxn, void, void> {
     for (const { bytes, at } of this.#places(first)) yield abortedTxnAt(bytes, at)
   }
 
-  /** {@link abortedTxns} for who keeps them. @throws CorruptIndexError if very many are out of order */
+  /**
+   * Like {@link abortedTxns}, for a caller that keeps the entries in memory or copies them. Throws
+   * CorruptIndexError if very many are out of order.
+   */
   *checkedTxns(): Generator<AbortedTxn, void, void> {
     const checkOrder = this.#orderCheck()
     for (const txn of this.abortedTxns()) {
@@ -242,7 +275,10 @@ export class TransactionIndex {
     }
   }
 
-  /** For one search. @returns takes the marker of each entry that it passes */
+  /**
+   * Returns a check for one search, to be called with the marker offset of each entry. It throws
+   * once too many are out of order.
+   */
   #orderCheck(): (lastOffset: bigint) => void {
     let previous = -1n
     let count = 0
@@ -257,7 +293,10 @@ export class TransactionIndex {
     }
   }
 
-  /** Where entries are, from `first` up to `end` (excluded), in chunks that were read. The object is the same each time. */
+  /**
+   * Reads the entries from `first` up to `end` (excluded) chunk by chunk, checks their versions,
+   * and yields the location of each in memory. The same object is reused for every entry.
+   */
   *#places(first: number, end = this.#entries): Generator<EntryPlace> {
     const file = this.#file
     if (file === undefined) return
@@ -280,10 +319,11 @@ export class TransactionIndex {
   }
 
   /**
-   * The aborted transactions that overlap a range of offsets.
-   * @param fetchOffset included
-   * @param upperBoundOffset excluded
-   * @param read what is needed of an entry: there may be hundreds of thousands
+   * Collects the aborted transactions that overlap a range of offsets.
+   * @param fetchOffset the first offset of the range
+   * @param upperBoundOffset the end of the range, which is excluded
+   * @param read decodes only the fields that the caller needs from an entry, because there may be
+   * hundreds of thousands
    * @throws CorruptIndexError if very many entries are out of order
    */
   collectAbortedTxns<Txn>(
@@ -317,7 +357,8 @@ export class TransactionIndex {
         if (first < upperBoundOffset && last >= fetchOffset) {
           abortedTxns.push(read(bytes, at))
         }
-        // All transactions that began below its last stable offset had ended by then: nothing later can reach into the range.
+        // All transactions that began below this entry's last stable offset had ended by then, so
+        // no later entry can overlap the range.
         if (stable >= upperBoundOffset) return { abortedTxns, isComplete: true }
       }
       n = end
@@ -326,8 +367,10 @@ export class TransactionIndex {
   }
 
   /**
-   * Of {@link #places} in one chunk that was checked before, at least those whose transactions began up to `offset`. Each long
-   * transaction may end in a chunk of its own, so a search can meet thousands of these. They are valid until the next call.
+   * A faster {@link #places} for one chunk that was checked before. It returns at least the entries
+   * whose transactions began at or below `offset`, and they are valid until the next call. Each
+   * long transaction may end in a chunk of its own, so one search can read thousands of such
+   * chunks.
    */
   #begunUpTo(offset: bigint, first: number, end: number): Iterable<EntryPlace> {
     const length = (end - first) * ABORTED_TXN_BYTES
@@ -345,8 +388,10 @@ export class TransactionIndex {
   }
 
   /**
-   * An entry up to which all markers lie below `offset`; in a sound index less than a chunk before the first that does not.
-   * Kafka walks from the start, so entries that are known to be out of order, and zeros, must not lead the search past any.
+   * Returns, by binary search, the number of an entry before which all markers lie below `offset`.
+   * In an intact index it is less than a chunk before the first marker that does not. Kafka scans
+   * from the start, so entries that are known to be out of order, and zeros, must not make the
+   * search skip any entry.
    */
   #entryBefore(offset: bigint): number {
     const marker = zeroedBuffer(BigInt64Array.BYTES_PER_ELEMENT)
@@ -365,7 +410,8 @@ export class TransactionIndex {
 
   /** Removes the first entry with a marker at or above `offset`, and all after it. */
   truncateTo(offset: bigint): void {
-    // Entries that nobody has read may be out of order.
+    // Entries that have not been read yet may be out of order, so the scan then starts at the
+    // first.
     let kept = this.#notedCount === this.#entries ? this.#entryBefore(offset) : 0
     let lastKept: bigint | undefined
     for (const { lastOffset } of this.abortedTxns(kept)) {
@@ -400,7 +446,10 @@ export class TransactionIndex {
     this.#file &&= unshare(this.#fileSystem, this.#path, this.#file)
   }
 
-  /** Throws a {@link CorruptIndexError} for a marker below the segment. Later searches need not read all entries again. */
+  /**
+   * Throws a {@link CorruptIndexError} for a marker below the segment's base offset. It also
+   * summarizes the entries, so that later searches need not read them all again.
+   */
   sanityCheck(): void {
     let position = 0
     for (const txn of this.abortedTxns()) {
@@ -420,7 +469,10 @@ export class TransactionIndex {
     this.fileToFlush()?.sync()
   }
 
-  /** The file whose sync makes all entries durable. */
+  /**
+   * Returns the file whose sync makes all entries durable, or undefined if there is nothing to
+   * sync.
+   */
   fileToFlush(): OpenFile | undefined {
     return this.#writable ? this.#file : undefined
   }

@@ -1,3 +1,8 @@
+/**
+ * Helpers for generators that read the records of a batch in short steps, such as the cleaner and
+ * the lookup by timestamp. Large batches are decompressed in another thread, so that they do not
+ * block the broker's event loop.
+ */
 import { DecompressedTooLargeError, type Place } from '../../base/errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -6,26 +11,42 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../base/concurrency/steps.ts'
 import type { LogRecord } from '../../records/record.ts'
 
-/** The batch that a payload is of. */
+/** The place and the magic of the batch that a compressed payload comes from. */
 export interface BatchOrigin {
   readonly place: Place
   readonly magic: number
 }
 
-/** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
+/**
+ * Compresses and decompresses in another thread. The promises reject with the errors of `compress`
+ * and `decompress` in records/compression.ts.
+ */
 export interface BatchCodecs {
-  /** It may take all the memory that `bytes` lies in away: nothing else is to be there. A large result shares its memory with nothing. */
+  /**
+   * The call may transfer the whole ArrayBuffer of `bytes` to the other thread, so nothing else may
+   * be stored in it. A large result shares its memory with nothing.
+   */
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
   /** The result shares its memory with nothing. */
   decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
 }
 
-/** A longer stream is not tried: blocks that hold nothing take gzip 0.2 ms for each KB. */
+/**
+ * The largest compressed batch that the calling thread tries to decompress itself. Even blocks
+ * without content take gzip 0.2 ms for each KB.
+ */
 const STREAM_BYTES_PER_STEP = 128 * 1024
-/** What is compressed in one step: chosen bytes take gzip 0.5 ms for each KB, and zstd's highest level 2 ms. */
+/**
+ * The most bytes that are compressed in one step. Adversarial bytes take gzip 0.5 ms for each KB,
+ * and zstd's highest level 2 ms.
+ */
 export const COMPRESSED_PER_STEP = 16 * 1024
 
-/** Returns a function that receives each record of a batch, and says when `most` records' worth of work is done since the last pause. */
+/**
+ * Returns a function that is called with each record of a batch, and returns true when it is time
+ * to yield: after the work of `recordsPerStep` records. Each header, and each 4 KiB of data, counts
+ * as one more record.
+ */
 export function pauses(most: number): (record: LogRecord) => boolean {
   let work = 0
   return ({ key, value, headers }) => {
@@ -39,8 +60,10 @@ export function pauses(most: number): (record: LogRecord) => boolean {
 }
 
 /**
- * Decompresses a batch, for as many readings of its records as `use` makes. With `codecs` one that is or becomes large is left to them.
- * @param use keeps no record beyond its end
+ * Decompresses a batch once, and runs `use` with options for `Batch.records` that hold the result,
+ * so that it can read the records several times. If `codecs` are given, they decompress a batch
+ * that is large before or after decompression.
+ * @param use must keep no record after it returns, because the memory may then be freed
  */
 export function* withUnpacked<Result>(
   batch: Batch,
@@ -73,7 +96,10 @@ function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
   }
 }
 
-/** The collector would let several of 100 MB wait. */
+/**
+ * Frees a buffer's whole ArrayBuffer at once. The garbage collector would let several buffers of
+ * 100 MB pile up.
+ */
 export function free({ buffer }: Buffer): void {
   void (buffer as ArrayBuffer).transfer(0)
 }

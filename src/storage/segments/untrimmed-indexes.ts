@@ -1,6 +1,8 @@
 /**
- * A running or crashed broker leaves indexes whose last slots are zeros, so Kafka's searches in them begin at the start of the segment.
- * Their used entries may be ahead of the log, or left from before a truncation. So one counts here only if the log confirms it.
+ * Lets a read-only log use indexes that were not trimmed. A running or crashed broker leaves
+ * indexes whose last slots are zeros, so Kafka's searches in them begin at the start of the
+ * segment. Their used entries may be ahead of the log, or left from before a truncation, so an
+ * entry counts here only if the log has the batch that it names.
  */
 import { countWhile } from '../../base/collections/count-while.ts'
 import { CorruptBatchError } from '../../base/errors.ts'
@@ -9,7 +11,9 @@ import type { BatchScanner } from './batch-scanner.ts'
 import type { OffsetIndex, OffsetPosition } from './offset-index.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 
-/** Walking a smaller segment costs less than searching its indexes. */
+/**
+ * Below this segment size, scanning the segment costs less than searching its untrimmed indexes.
+ */
 const MIN_SEGMENT_BYTES = 256 * 1024
 
 export interface IndexedSegment {
@@ -17,7 +21,10 @@ export interface IndexedSegment {
   readonly size: number
   readonly offsetIndex: OffsetIndex
   readonly timeIndex: TimeIndex
-  /** What {@link findUntrimmedEnd} returns, if the segment is to use it. */
+  /**
+   * The result of {@link findUntrimmedEnd}, or undefined if the segment does not use untrimmed
+   * indexes.
+   */
   readonly untrimmedEnd: OffsetPosition | undefined
   indexedPosition(offset: bigint): number
   scanner(options: {
@@ -27,7 +34,10 @@ export interface IndexedSegment {
   }): BatchScanner
 }
 
-/** The last entry of an untrimmed offset index that names a whole batch. Undefined for a trimmed index, and for a wrong one. */
+/**
+ * Returns the last entry of an untrimmed offset index that names a complete batch. Returns
+ * undefined for a small segment, a trimmed index, and an index that disagrees with the log.
+ */
 export function findUntrimmedEnd(segment: IndexedSegment): OffsetPosition | undefined {
   if (segment.size < MIN_SEGMENT_BYTES) return undefined
   const { offsetIndex: index, baseOffset, size } = segment
@@ -36,14 +46,17 @@ export function findUntrimmedEnd(segment: IndexedSegment): OffsetPosition | unde
     const { position } = index.entry(n)
     return position > 0 && position < size
   })
-  // The batch of the last one may be torn.
+  // The batch of the last entry may be torn, so the entry before it is tried too.
   return [count - 1, count - 2]
     .filter((n) => n >= 0)
     .map((n) => index.entry(n))
     .find(({ offset, position }) => position > 0 && hasBatch(segment, position, offset))
 }
 
-/** The last entry of an untrimmed time index whose timestamp is not above `target`; undefined if none is confirmed. */
+/**
+ * Returns the last entry of an untrimmed time index whose timestamp is not above `target`. Returns
+ * undefined if the index is trimmed, or the log does not confirm the entry.
+ */
 export function findUntrimmedTime(
   segment: IndexedSegment,
   target: bigint,
@@ -62,7 +75,10 @@ export function findUntrimmedTime(
     : undefined
 }
 
-/** Whether the headers from a position on lead to a batch that ends at an offset. */
+/**
+ * Whether the batch headers from the position `start` on lead to a batch that ends at `lastOffset`
+ * and satisfies `fits`.
+ */
 function hasBatch(
   segment: IndexedSegment,
   start: number,
@@ -79,7 +95,7 @@ function hasBatch(
   return false
 }
 
-/** The offset from whose batch on the end of a segment is sought. */
+/** Returns the last indexed offset, at whose batch the scan for the end of a segment starts. */
 export function lastIndexedOffset({ untrimmedEnd, offsetIndex }: IndexedSegment): bigint {
   return untrimmedEnd?.offset ?? offsetIndex.lastOffset
 }

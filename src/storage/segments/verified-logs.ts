@@ -1,3 +1,8 @@
+/**
+ * A cache that saves reading a segment twice when a log is recovered twice in a row, such as first
+ * in a trial in memory (storage/opening/trial.ts) and then on the disk. In this file a "log" is the
+ * `.log` file of one segment.
+ */
 import {
   CONTROL_MASK,
   LOG_OVERHEAD_BYTES,
@@ -8,36 +13,43 @@ import {
   SIZE_POSITION,
 } from '../../records/layout.ts'
 
-/** What headers may take that are kept for a second walk: those of 4 GiB in batches of 16 KB. */
+/** The memory limit for the cached headers. It holds those of 4 GiB of batches of 16 KB. */
 const MAX_HEADER_BYTES = 16 * 1024 * 1024
 const HEADER_PIECE_BYTES = 256 * 1024
-/** Larger ones, which a control batch may have, are read again. */
+/** A control batch is cached whole up to this size. A larger one is read again. */
 const MAX_KEPT_BYTES = 1024
 
-/** Knows the valid batches of one log, whose bytes need not be read again. Asked for rising positions. */
+/**
+ * The headers of one file's verified batches, which need not be read again. They must be requested
+ * in ascending order of position.
+ */
 export interface VerifiedHeaders {
   /**
-   * The header of the batch at a byte position, of a control batch all bytes, if the batch is of format v2 and has the right
-   * checksum; undefined if it is not known. Valid until the next call.
+   * Returns the header of the batch at a byte position (of a control batch, all its bytes), if that
+   * batch is known to be of v2 and to have a correct checksum. Otherwise it returns undefined. The
+   * result is valid until the next call.
    */
   headerAt(position: number): Buffer | undefined
 }
 
-/** What recovery has to know of a log without producer ids, to avoid another walk. */
+/** The facts about an intact file without producer ids that let recovery skip scanning it again. */
 export interface PlainLog {
-  /** The largest; -1 if there is none. */
+  /** The largest leader epoch, or -1 if there is none. */
   readonly latestEpoch: number
-  /** After the last batch of format v2; undefined if there is none. */
+  /** The offset after the last v2 batch, or undefined if there is none. */
   readonly endOffset: bigint | undefined
 }
 
-/** Where {@link VerifiedHeaders} come from before the first walk, by path and size of a log. */
+/**
+ * Supplies the {@link VerifiedHeaders} of a file, given its path and size, that was verified
+ * elsewhere before its first recovery.
+ */
 export type HeaderSource = (path: string, size: number) => VerifiedHeaders | undefined
 
 /**
- * What is known of logs that recovery walks more than once, by a caller that opens a directory and knows that nothing else writes to
- * it meanwhile: how far the checksums are right, and the headers as far as they fit into memory. Recovery then decides
- * everything again, but does not read the batches a second time.
+ * Remembers how far each file's checksums are correct, and as many of its batch headers as fit into
+ * memory. Recovery then makes all its decisions again, but does not read the batches a second time.
+ * The caller must make sure that nothing else writes to the directory meanwhile.
  */
 export class VerifiedLogs {
   readonly #verifiedTo = new Map<string, number>()
@@ -45,20 +57,29 @@ export class VerifiedLogs {
   readonly #plain = new Map<string, PlainLog>()
   readonly #ahead: HeaderSource | undefined
   #headerBytes = 0
-  /** Recovery has kept a batch with an unknown magic or with offsets that do not rise, as Kafka's does. */
+  /**
+   * Whether recovery has kept a batch with an unknown magic or with offsets that do not rise, as
+   * Kafka's recovery does.
+   */
   hasDoubtfulBatch = false
 
-  /** @param ahead knows of logs that were not walked yet */
+  /** @param ahead supplies the headers of files that recovery has not scanned yet */
   constructor(ahead?: HeaderSource) {
     this.#ahead = ahead
   }
 
-  /** Up to which byte all batches of the log at `path` are intact, while it has `size` bytes; 0 if nothing is known. */
+  /**
+   * Returns the byte position up to which all batches of the file at `path` are intact, provided
+   * that it has `size` bytes. Returns 0 if nothing is known.
+   */
   verifiedTo(path: string, size: number): number {
     return this.#verifiedTo.get(keyOf(path, size)) ?? 0
   }
 
-  /** All batches of the log at `path`, of `size` bytes, are intact up to byte `verifiedTo`, at which it may be cut. */
+  /**
+   * Records that the file at `path`, of `size` bytes, is intact up to the position `verifiedTo`.
+   * The record also holds after the file is truncated there.
+   */
   learn(path: string, size: number, verifiedTo: number): void {
     const key = keyOf(path, size)
     this.#verifiedTo.set(key, verifiedTo)
@@ -68,17 +89,20 @@ export class VerifiedLogs {
     if (kept !== undefined) this.#kept.set(keyOf(path, verifiedTo), kept)
   }
 
-  /** All of the log at `path`, of `size` bytes, is intact, and without producers. */
+  /** Records that the whole file at `path`, of `size` bytes, is intact and has no producer ids. */
   learnPlain(path: string, size: number, plain: PlainLog): void {
     this.#plain.set(keyOf(path, size), plain)
   }
 
-  /** What {@link learnPlain} received. */
+  /** Returns the facts that {@link recordPlain} has stored for the file, if any. */
   plain(path: string, size: number): PlainLog | undefined {
     return this.#plain.get(keyOf(path, size))
   }
 
-  /** For a walk over the log from a position on: what is known, and where to leave what it finds. */
+  /**
+   * Begins a scan of a file from the position `start`. `known` gives the headers that are already
+   * verified, and `keep` caches those that the scan verifies.
+   */
   walk(
     path: string,
     size: number,
@@ -99,23 +123,26 @@ export class VerifiedLogs {
     return { known, keep }
   }
 
-  /** Where the last batch begins whose header is kept, of those that follow one another from the log's beginning. */
+  /**
+   * Returns the position of the last batch whose header is cached, or undefined if there is none.
+   * The cached batches are consecutive.
+   */
   lastKept(path: string, size: number): number | undefined {
     return this.#kept.get(keyOf(path, size))?.lastPosition
   }
 }
 
-/** Is given the headers of batches that were found to be intact, one after the other from the log's beginning. */
+/** Receives the header of each intact batch of a scan, in order and without gaps. */
 type HeaderSink = (header: Buffer, position: number) => void
 
 const NOTHING_KNOWN: VerifiedHeaders = { headerAt: () => undefined }
 
-/** Headers of batches that follow one another. */
+/** The cached headers of consecutive batches, packed into a few buffers. */
 class KeptHeaders {
   readonly #pieces: Buffer[] = []
-  /** Bytes used of the last piece. */
+  /** The number of bytes that are used in the last buffer. */
   #used = 0
-  /** Where the next batch begins. */
+  /** The position in the file at which the next batch begins. */
   #end: number
   readonly #start: number
   lastPosition: number | undefined
@@ -124,14 +151,18 @@ class KeptHeaders {
     this.#start = this.#end = start
   }
 
-  /** How many bytes are kept; 0 if it cannot be: nothing may be added then. */
+  /**
+   * Caches the header of the next batch, and returns the number of bytes stored. Returns 0 if it
+   * cannot be cached, after which nothing more may be added.
+   */
   add(bytes: Buffer, position: number): number {
     const length = keptBytesOf(bytes, 0)
     if (length === undefined || length > bytes.length || position !== this.#end) return 0
     const last = this.#pieces.at(-1)
     if (this.#used + length > (last?.length ?? 0)) {
       if (last !== undefined) this.#pieces[this.#pieces.length - 1] = last.subarray(0, this.#used)
-      // Each is larger than the last: a root may have thousands of logs with a few batches.
+      // The buffers start small and grow, because a log directory may have thousands of logs with
+      // only a few batches.
       this.#pieces.push(Buffer.allocUnsafe(Math.min(HEADER_PIECE_BYTES, 2 * (this.#used + length))))
       this.#used = 0
     }
@@ -168,7 +199,10 @@ class KeptHeaders {
   }
 }
 
-/** Bytes to keep of the batch that begins at `at`: the header, of a control batch all; undefined if it cannot be kept. */
+/**
+ * Returns the number of bytes to cache for the batch at `at`: its header, or all of a control
+ * batch. Returns undefined if it cannot be cached.
+ */
 function keptBytesOf(bytes: Buffer, at: number): number | undefined {
   const size = bytes.readInt32BE(at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
   if (bytes[at + MAGIC_POSITION] !== MAGIC_VALUE_V2 || size < RECORD_BATCH_OVERHEAD)
@@ -181,7 +215,10 @@ function isControl(bytes: Buffer, at: number): boolean {
   return ((bytes[at + LOW_ATTRIBUTES_POSITION] ?? 0) & CONTROL_MASK) !== 0
 }
 
-/** A log that was cut, split or replaced in between is another one. */
+/**
+ * The key includes the size, so that a file that was truncated, split or replaced in between counts
+ * as another file.
+ */
 function keyOf(path: string, size: number): string {
   return `${size} ${path}`
 }

@@ -1,3 +1,7 @@
+/**
+ * The `copy` method of `transfer` (storage/transfer/transfer.ts), which works for any Writable. It
+ * reads file ranges into buffers, and writes those to the stream.
+ */
 import { TransferFailedError } from '../../base/errors.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { OpenFile } from '../files/file-system.ts'
@@ -9,14 +13,21 @@ import { yieldEvery } from '../../base/concurrency/yield-every.ts'
 
 /** The number of chunks in flight: one is read while the other is written. */
 const MAX_UNDERWAY = 2
-/** A reader that takes everything at once must not keep the event loop from turning. */
+/**
+ * The longest time without yielding to the event loop, which a receiver that accepts everything at
+ * once must not block.
+ */
 const MAX_STRETCH_MS = 2
-/** A range of at most this size gets a separate buffer, just large enough. */
+/**
+ * A range of at most this size gets a separate buffer that is just large enough, instead of one
+ * from the pool.
+ */
 const SMALL_BYTES = 32 * 1024
 
 /**
- * Copies ranges of files through reused, well-placed buffers to any Writable, two chunks ahead of it at most. Returns when
- * all was taken over, or the target is stopped.
+ * Copies file ranges and bytes to a stream, through reused, page-aligned buffers, and at most two
+ * chunks ahead of the stream. Returns when the stream has accepted everything, or the target is
+ * stopped.
  */
 export async function copyParts(
   target: TransferTarget,
@@ -48,11 +59,12 @@ async function copySlice(copier: Copier, { file, position, length }: LogSlice): 
   }
 }
 
-/** Those that have ended a transfer. */
+/** The files that have ended a transfer early because they were shorter than its range. */
 const shortFiles = new WeakSet<OpenFile>()
 
 /**
- * Refuses a range that would end a transfer as an earlier one of its file did: somebody else has cut it.
+ * Throws before a transfer if the range's file has already turned out too short once, because
+ * another process truncated it, and still does not reach the end of the range.
  * @throws TransferFailedError
  */
 export function ensureSendable({ file, position, length }: LogSlice): void {
@@ -62,7 +74,10 @@ export function ensureSendable({ file, position, length }: LogSlice): void {
     throw shortFileError(file, file.size(), end, 0)
 }
 
-/** What ends a transfer of a file that does not reach as far as its range. {@link ensureSendable} looks at the file from then on. */
+/**
+ * Returns the error for a file that ends before the range that was to be sent. It also marks the
+ * file, so that {@link ensureSendable} checks it from then on.
+ */
 export function shortFileError(
   file: OpenFile,
   end: number,
@@ -108,7 +123,10 @@ class Copier {
     if (!this.isStopped) this.send(bytes, undefined)
   }
 
-  /** @param buffer returns to the pool when the bytes are taken, which may be after the transfer was cancelled */
+  /**
+   * @param buffer the pooled buffer that holds `bytes`, if any; it returns to the pool when the
+   * stream has accepted them, which may be after the transfer was cancelled
+   */
   send(bytes: Uint8Array, buffer: Buffer | undefined): void {
     this.#underway++
     this.#target.bytesSent += bytes.length
@@ -122,7 +140,7 @@ class Copier {
     })
   }
 
-  /** Waits until everything was taken. */
+  /** Waits until the stream has accepted all chunks. */
   finish(): Promise<void> {
     return this.#waitUntil(0)
   }

@@ -1,3 +1,8 @@
+/**
+ * The main loop of the worker thread that sends file ranges to sockets with sendfile(2), and the
+ * messages that it exchanges with storage/transfer/sendfile-thread.ts. The loop sleeps in poll(2),
+ * so the main thread wakes it for a new message by writing to an eventfd.
+ */
 import { readSync } from 'node:fs'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
@@ -10,12 +15,15 @@ import {
 } from '../../base/platform/linux.ts'
 import type { Sendfile, Sent } from './sendfile.ts'
 
-/** What is sent: a range of a file by its descriptor, or bytes of memory. */
+/** One part of a job: a range of a file, by its descriptor, or bytes in memory. */
 export type SendfilePart =
   | { readonly fd: number; readonly position: number; readonly length: number }
   | Uint8Array
 
-/** Orders to the loop. Descriptors stay open until the end of the job is reported. Bytes belong to the loop, which frees them. */
+/**
+ * A command to the loop. A job's descriptors must stay open until its end is reported. Its bytes
+ * belong to the loop, which frees them.
+ */
 export type SendfileOrder =
   | {
       readonly kind: 'send'
@@ -30,22 +38,28 @@ export type SendfileOrder =
 export interface SendfileEnd {
   readonly id: number
   readonly bytesSent: number
-  /** `short`: a file ended before its range did. */
+  /** `short` means that a file ended before its range did. */
   readonly outcome: 'sent' | 'cancelled' | 'short' | { readonly errno: number }
-  /** Which part it ended in, by its index, and at what byte of it. */
+  /** The index of the part in which the job ended. `at` is the byte position in that part. */
   readonly part: number
   readonly at: number
 }
 
-/** What the loop needs of the system. */
+/** The system calls that the loop needs. */
 export type SendfileCalls = Pick<Sendfile, 'sendFile' | 'sendBytes' | 'poll'>
 
-/** A socket yields to the others after this many bytes. */
+/** The most bytes that are sent to one socket before the others get a turn. */
 const TURN_BYTES = 1024 * 1024
-/** Longest sleep: a thread that sleeps in a system call cannot be ended from outside. */
+/**
+ * The longest sleep in poll. It is limited because a thread that sleeps in a system call cannot be
+ * terminated.
+ */
 const MAX_SLEEP_MS = 200
 const BELL_BYTES = 8
-/** The thread makes so few objects that V8 may not collect for many minutes. */
+/**
+ * Buffers of at least this size are freed explicitly, because the thread creates so few objects
+ * that V8 may not collect garbage for many minutes.
+ */
 const LEAST_FREED_BYTES = 1024
 
 interface Job {
@@ -53,14 +67,15 @@ interface Job {
   readonly socket: number
   readonly parts: readonly SendfilePart[]
   part: number
-  /** Bytes of the part that are done. */
+  /** The number of bytes of the current part that have been sent. */
   at: number
   bytesSent: number
 }
 
 /**
- * Sends to many sockets from one thread: a turn each for those that take bytes, and one poll for those that are full. It
- * sleeps when all are, until one has space or the bell rings for a new order.
+ * Sends to many sockets from one thread. Each socket that accepts bytes gets a turn, and one poll
+ * watches those that are full. When all are full, the loop sleeps until one has space or a new
+ * command arrives.
  */
 export class SendfileLoop {
   readonly #calls: SendfileCalls
@@ -73,7 +88,11 @@ export class SendfileLoop {
   readonly #rung = zeroedBuffer(BELL_BYTES)
   #isStopped = false
 
-  /** @param bell eventfd that is raised after an order was put where `nextOrder` finds it */
+  /**
+   * @param params.wakeFd an eventfd that is written to after a command was put where `nextCommand`
+   * finds it
+   * @param params.onJobEnd called when a job has ended
+   */
   constructor(params: {
     readonly calls: SendfileCalls
     readonly bell: number
@@ -101,7 +120,7 @@ export class SendfileLoop {
     }
   }
 
-  /** Works until nothing is left to send, or it is stopped. */
+  /** Sends until no job is left, or the loop is stopped. */
   run(): void {
     while (!this.#isStopped && this.#ready.length + this.#full.length > 0) {
       this.#takeTurns()
@@ -128,7 +147,10 @@ export class SendfileLoop {
     }
   }
 
-  /** Sends what a turn allows; if the turn ends before the job, returns whether the socket would take more. */
+  /**
+   * Sends up to `TURN_BYTES` of a job. Returns the job's outcome if it has ended, and otherwise
+   * whether the socket is `ready` for more or `full`.
+   */
   #takeTurn(job: Job): SendfileEnd['outcome'] | 'ready' | 'full' {
     let left = TURN_BYTES
     for (;;) {
@@ -145,7 +167,8 @@ export class SendfileLoop {
         left -= sent
         job.at += sent
         job.bytesSent += sent
-        // It took less than it was given: either it is full, or the next call finds the file at its end.
+        // The socket took less than it was offered. Either it is full, or the next call finds the
+        // file at its end.
         if (sent < wanted) return 'full'
       }
       if (job.at < part.length) continue
@@ -167,7 +190,10 @@ export class SendfileLoop {
     for (const each of parts) if (each instanceof Uint8Array) freeBuffer(each, LEAST_FREED_BYTES)
   }
 
-  /** Finds out which full sockets have space, and takes orders; sleeps if no socket takes bytes. */
+  /**
+   * Finds out which full sockets have space again, and accepts new commands. It sleeps if no socket
+   * is ready.
+   */
   #poll(): void {
     const jobs = this.#full
     const bytes = (jobs.length + 1) * POLL_ENTRY_BYTES
@@ -180,7 +206,7 @@ export class SendfileLoop {
     this.#calls.poll(entries, this.#ready.length > 0 ? 0 : MAX_SLEEP_MS)
     this.#full = []
     jobs.forEach((job, i) => {
-      // An error counts as space: the next call reports which it is.
+      // An error on a socket counts as space, so that the next send reports it.
       if (polledEvents(entries, i + 1) === 0) this.#full.push(job)
       else this.#ready.push(job)
     })
@@ -188,7 +214,8 @@ export class SendfileLoop {
   }
 
   #takeOrders(): void {
-    // First the bell, then the orders: one that comes in between rings again.
+    // The eventfd is reset before the commands are read, so that a command that arrives in between
+    // wakes the loop again.
     readSync(this.#bell, this.#rung, 0, BELL_BYTES, null)
     for (let order = this.#nextOrder(); order !== undefined; order = this.#nextOrder()) {
       this.take(order)

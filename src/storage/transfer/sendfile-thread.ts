@@ -6,7 +6,10 @@ import type { SendfileAnswer, SendfileWorkerData } from './sendfile-worker.ts'
 import { Sendfile } from './sendfile.ts'
 import { workerEntry } from '../../base/platform/worker-entry.ts'
 
-/** How a job ended; `died`: how far it came is unknown. */
+/**
+ * How a job ended. `died` means that the thread has died, so that the number of bytes sent is
+ * unknown.
+ */
 export type ThreadEnd =
   | SendfileEnd
   | { readonly outcome: 'died'; readonly cause: unknown; readonly bytesSent: 0 }
@@ -14,16 +17,20 @@ export type ThreadEnd =
 /** A job that is under way. */
 export interface SendfileJob {
   readonly end: Promise<ThreadEnd>
-  /** Makes it end soon, as `cancelled` unless it was done by then. */
+  /** Makes the job end soon, as `cancelled` unless it has finished by then. */
   cancel(): void
 }
 
+/** The 8 bytes that are written to the eventfd to wake the thread from poll. */
 const RING = new Uint8Array(new BigUint64Array([1n]).buffer)
 
 /**
- * The one thread that sends files, for all sockets. It keeps neither the process alive nor the event loop busy while
- * nothing is sent. Descriptors are duplicated before a job begins, so that what closes them, and takes their numbers for
- * something else, does not divert it.
+ * The main thread's handle of the one worker that sends files with sendfile(2), for all sockets
+ * (storage/transfer/sendfile-loop.ts). While nothing is sent, it keeps neither the process alive
+ * nor the event loop busy.
+ *
+ * A job's descriptors are duplicated before it begins. Otherwise the job could send to or from the
+ * wrong file if one of them were closed and its number reused.
  */
 export class SendfileThread {
   readonly #native: Sendfile
@@ -33,7 +40,10 @@ export class SendfileThread {
   #nextId = 0
   #isOver = false
   #onReady: ((isReady: boolean) => void) | undefined
-  /** False if the thread cannot make the calls or ended before it could. */
+  /**
+   * Resolves to true once the thread is running, and to false if it cannot make the system calls or
+   * has ended before that.
+   */
   readonly ready: Promise<boolean>
 
   private constructor(native: Sendfile, bell: number, entry: URL) {
@@ -49,16 +59,22 @@ export class SendfileThread {
     this.#worker.on('error', (error) => {
       cause = error
     })
-    // Not before: until then it may use the descriptors.
+    // The jobs fail only at `exit` and not at `error`, because until then the thread may still use
+    // their descriptors.
     this.#worker.on('exit', (status) => {
       this.#fail(cause ?? new Error(`it ended with status ${status}`))
     })
     process.on('exit', this.#stop)
   }
 
-  /** Undefined if the calls cannot be made in this process, or no thread starts. @param entry what the thread runs; for tests */
+  /**
+   * Starts the thread. Returns undefined if this process cannot make the system calls, or no thread
+   * can be started.
+   * @param entry the module that the thread runs; tests may replace it
+   */
   static start(entry: URL = workerEntry('sendfile')): SendfileThread | undefined {
-    // Bun and Deno do not show the descriptors of sockets, and Deno refuses to write to the eventfd.
+    // Bun and Deno do not expose the descriptors of sockets, and Deno refuses to write to the
+    // eventfd.
     if ('bun' in process.versions || 'deno' in process.versions) return undefined
     const native = Sendfile.load()
     const bell = native?.openBell()
@@ -71,14 +87,15 @@ export class SendfileThread {
     }
   }
 
-  /** It has ended, and takes no more jobs. */
+  /** Whether the thread has ended, and accepts no more jobs. */
   get isOver(): boolean {
     return this.#isOver
   }
 
   /**
-   * Begins to send to a socket that nothing else is written to. Undefined if that cannot be: the socket or a file is
-   * closed, no descriptor is left, a call on the socket would wait, or the thread has ended.
+   * Starts sending `parts` to a socket, to which nothing else may be written meanwhile. Returns
+   * undefined if that is impossible: the socket or a file is closed, no descriptor is left, the
+   * socket is in blocking mode, or the thread has ended.
    */
   send(socket: number, parts: readonly SendfilePart[]): SendfileJob | undefined {
     if (this.#isOver || !this.#native.isNonBlocking(socket)) return undefined
@@ -103,7 +120,7 @@ export class SendfileThread {
     }
   }
 
-  /** Ends the thread; jobs under way end as `died`. */
+  /** Ends the thread. Running jobs end as `died`. */
   async close(): Promise<void> {
     this.#stop()
     await this.#worker.terminate()
@@ -130,7 +147,7 @@ export class SendfileThread {
     const ownParts: SendfilePart[] = []
     for (const part of parts) {
       const fd = part instanceof Uint8Array ? undefined : copyOf(part.fd)
-      // A separate copy, because a view takes its whole memory along.
+      // The bytes are copied, because posting a view would copy its whole ArrayBuffer.
       if (part instanceof Uint8Array) ownParts.push(lastingCopy(part))
       else if (fd !== undefined) ownParts.push({ ...part, fd })
     }
@@ -165,7 +182,10 @@ export class SendfileThread {
     for (const end of [...this.#jobs.values()]) end({ outcome: 'died', cause, bytesSent: 0 })
   }
 
-  /** A thread that sleeps in poll would hold up the end of the process. */
+  /**
+   * Stops the loop. This also runs at the process's exit, which a thread that sleeps in poll would
+   * delay.
+   */
   readonly #stop = (): void => {
     this.#order({ kind: 'stop' })
   }

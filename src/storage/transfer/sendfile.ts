@@ -1,7 +1,7 @@
 import { constants } from 'node:os'
 import { linuxCalls, type LinuxCalls } from '../../base/platform/linux.ts'
 
-/** Linux, 64 bits. */
+/** The values of these constants on 64-bit Linux. */
 const F_GETFL = 3
 const F_DUPFD_CLOEXEC = 1030
 const O_NONBLOCK = 0o4000
@@ -12,12 +12,15 @@ const MSG_MORE = 0x8000
 
 const { EAGAIN, EINTR } = constants.errno
 
-/** How many bytes the socket took; `full`: none now; otherwise the errno. */
+/**
+ * The result of a send: the number of bytes that the socket accepted, `full` if it accepts none
+ * now, or the errno.
+ */
 export type Sent = number | 'full' | { readonly errno: number }
 
 /**
- * The calls of Linux that send a file to a socket without copying it through the process, and what a thread needs that
- * does it for many sockets.
+ * The Linux system calls that send a file to a socket without copying it through the process, and
+ * those that a thread needs to do that for many sockets.
  */
 export class Sendfile {
   readonly #calls: LinuxCalls
@@ -26,21 +29,24 @@ export class Sendfile {
     this.#calls = calls
   }
 
-  /** Undefined if {@link linuxCalls} is. */
+  /** Returns undefined where {@link linuxCalls} is not available. */
   static load(): Sendfile | undefined {
     const calls = linuxCalls()
     return calls === undefined ? undefined : new Sendfile(calls)
   }
 
   /**
-   * Sends up to `count` bytes (at most 2 GiB - 4 KiB) of a file from `position` on. 0 at the end of the file, or after it.
-   * The file's own position stays.
+   * Sends up to `count` bytes (at most 2 GiB - 4 KiB) of a file from `position` on. Returns 0 at or
+   * beyond the end of the file. The file's own position does not change.
    */
   sendFile(socket: number, file: number, position: number, count: number): Sent {
     return this.#sent(() => this.#calls.sendfile(socket, file, position, count))
   }
 
-  /** Sends bytes of memory; with `more` they wait for what follows, so that a small head needs no separate packet. */
+  /**
+   * Sends bytes from memory. With `more`, the kernel holds them back for the data that follows, so
+   * that a small header needs no separate packet.
+   */
   sendBytes(socket: number, bytes: Uint8Array, more: boolean): Sent {
     const flags = MSG_DONTWAIT | MSG_NOSIGNAL | (more ? MSG_MORE : 0)
     return this.#sent(() => this.#calls.send(socket, bytes, flags))
@@ -55,24 +61,36 @@ export class Sendfile {
     }
   }
 
-  /** Waits until one of the entries is ready, or the time is over; a signal ends it early, too. */
+  /**
+   * Waits until one of the `pollfd` entries is ready or the timeout has passed. A signal also ends
+   * the wait.
+   */
   poll(entries: Buffer, timeoutMs: number): void {
     this.#calls.poll(entries, timeoutMs)
   }
 
-  /** A second descriptor of the same open file or socket; undefined if there is none left, or `fd` is closed. */
+  /**
+   * Returns a second descriptor of the same open file or socket, or undefined if no descriptor is
+   * left or `fd` is closed.
+   */
   duplicate(fd: number): number | undefined {
     const copy = this.#calls.fcntl(fd, F_DUPFD_CLOEXEC, 0)
     return copy < 0 ? undefined : copy
   }
 
-  /** A call on a descriptor for which this is false would wait, and everything else with it. */
+  /**
+   * Whether a descriptor is in non-blocking mode. A call on a blocking one would stall the thread,
+   * and with it all other transfers.
+   */
   isNonBlocking(fd: number): boolean {
     const flags = this.#calls.fcntl(fd, F_GETFL, 0)
     return flags >= 0 && (flags & O_NONBLOCK) !== 0
   }
 
-  /** A counter that poll can wait for, and that any thread raises by writing 8 bytes. */
+  /**
+   * Opens an eventfd: a counter that poll can wait for, and that any thread raises by writing 8
+   * bytes. Returns undefined on failure.
+   */
   openBell(): number | undefined {
     const fd = this.#calls.eventfd(0, EFD_FLAGS)
     return fd < 0 ? undefined : fd

@@ -7,14 +7,18 @@ import {
 } from '../../base/errors.ts'
 import { errorCodeOf } from '../../base/platform/system-errors.ts'
 
-/** A Writable while a transfer goes to it: whether it was cancelled or lost, and what is called then. */
+/**
+ * Wraps the Writable of one `transfer` (storage/transfer/transfer.ts). It counts the bytes sent,
+ * and tracks whether the transfer is stopped, either because its signal was aborted (`cancelled`)
+ * or because the stream failed or closed (`lost`).
+ */
 export class TransferTarget {
   readonly stream: Writable
   readonly #signal: AbortSignal | undefined
   #end: 'cancelled' | 'lost' | undefined
   #error: Error | undefined
   #wake: (() => void) | undefined
-  /** What was handed to the stream or its socket so far. */
+  /** The number of bytes that have been handed to the stream or its socket. */
   bytesSent = 0
 
   constructor(stream: Writable, signal: AbortSignal | undefined) {
@@ -24,22 +28,28 @@ export class TransferTarget {
     stream.on('close', this.#onClose)
     signal?.addEventListener('abort', this.#onAbort)
     if (signal?.aborted === true) this.#stop('cancelled')
-    // destroyed and ended streams emit no more events
+    // A destroyed or ended stream emits no more events, so it is detected here.
     else if (!stream.writable) this.#stop('lost')
   }
 
-  /** No more is to be sent. */
+  /** Whether the transfer was cancelled or the stream lost, so that nothing more may be sent. */
   get isStopped(): boolean {
     return this.#end !== undefined
   }
 
-  /** Calls back when it is stopped, now if it is already; one at a time. */
+  /**
+   * Sets the one callback that runs when the transfer is stopped. It runs at once if the transfer
+   * is stopped already.
+   */
   set onStop(wake: (() => void) | undefined) {
     this.#wake = wake
     if (wake !== undefined && this.isStopped) wake()
   }
 
-  /** Resolves with what `begin` passes to its argument, or with undefined if it is stopped before. */
+  /**
+   * Resolves with the value that `begin` passes to its argument, or with undefined if the transfer
+   * is stopped first.
+   */
   until<T>(begin: (resolve: (value: T) => void) => void): Promise<T | undefined> {
     return new Promise((resolve) => {
       this.onStop = () => {
@@ -49,13 +59,16 @@ export class TransferTarget {
     })
   }
 
-  /** The reader has gone, as a call on its socket said. */
+  /**
+   * Stops the transfer because the receiver has gone, as a failed write or an event of the stream
+   * has shown.
+   */
   lose(cause: Error | undefined): void {
     this.#error ??= cause
     this.#stop('lost')
   }
 
-  /** What a stopped transfer ends with. */
+  /** The error with which a stopped transfer rejects. */
   get error(): KafkatsError {
     const { bytesSent } = this
     if (this.#end === 'cancelled') {
@@ -75,14 +88,18 @@ export class TransferTarget {
     )
   }
 
-  /** Waits until the socket is connected and what was written to it before has left Node; sooner if it is stopped. */
+  /**
+   * Waits until the socket is connected and all earlier writes to it have left Node's buffer, or
+   * until the transfer is stopped.
+   */
   async settle(): Promise<void> {
     const { stream } = this
     if (stream instanceof Socket && stream.connecting) {
       await this.until<void>((resolve) => stream.once('connect', resolve))
     }
     while (!this.isStopped && stream.writableLength > 0) {
-      // After what waits, also if that is too little for a `drain`.
+      // The callback of an empty write runs after the buffered writes, even if they are too small
+      // to cause a `drain` event.
       await this.until<void>((resolve) => {
         stream.write('', () => {
           resolve()
@@ -91,12 +108,13 @@ export class TransferTarget {
     }
   }
 
-  /** Takes its listeners off again. */
+  /** Removes this object's listeners from the stream and the signal. */
   release(): void {
     this.#wake = undefined
     this.#signal?.removeEventListener('abort', this.#onAbort)
     this.stream.off('close', this.#onClose)
-    // The error of a lost stream comes after the write's; there may be no other listener.
+    // A lost stream emits its `error` event after the write has failed, and may have no other
+    // listener, so this one stays.
     if (this.#end !== 'lost') this.stream.off('error', this.#onError)
   }
 

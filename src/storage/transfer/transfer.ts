@@ -20,22 +20,29 @@ import { TransferTarget } from './target.ts'
 export const TRANSFER_METHODS = ['auto', 'sendfile', 'copy'] as const
 
 /**
- *   sendfile  the kernel hands the file's pages to the socket; they do not pass through this process
- *   copy      through two reused buffers, by the stream's own writes
- *   auto      sendfile from 256 KiB on if it is possible, otherwise copy
+ * The way in which the bytes are sent.
+ *
+ * - `sendfile`: the kernel hands the file's pages to the socket, and they do not pass through this
+ *   process.
+ * - `copy`: the bytes go through two reused buffers and the stream's own writes.
+ * - `auto`: `sendfile` from 256 KiB on if it is possible, and otherwise `copy`.
  */
 export type TransferMethod = (typeof TRANSFER_METHODS)[number]
 
 export interface TransferOptions {
   /**
-   * Where the bytes go: for sendfile a TCP or unix socket of node:net without TLS, for copy any Writable. Until the
-   * transfer settles, write nothing else to it and do not end it; it stays open afterwards. After an error with
-   * `bytesSent` above 0, what follows would land in the middle of a range: destroy it.
+   * The destination: for `sendfile` a TCP or unix socket of node:net without TLS, and for `copy`
+   * any Writable. Until the transfer settles, write nothing else to it and do not end it. It stays
+   * open afterwards. After an error with `bytesSent` above 0, destroy it, because further bytes
+   * would land in the middle of a range.
    */
   readonly to: Writable
-  /** What is sent, in this order: bytes of memory and ranges of files. Files stay open until the transfer settles. */
+  /**
+   * The bytes in memory and the file ranges to send, in this order. The files must stay open until
+   * the transfer settles.
+   */
   readonly parts: readonly (LogSlice | Uint8Array)[]
-  /** `auto` by default. */
+  /** The way in which the bytes are sent; `auto` by default. */
   readonly method?: TransferMethod | undefined
   /** Cancels the transfer. Pass `AbortSignal.timeout(ms)` for a timeout. */
   readonly signal?: AbortSignal | undefined
@@ -54,28 +61,34 @@ const OPTION_TYPES: OptionTypes<TransferOptions> = {
 export interface TransferResult {
   /** The sum of the parts' lengths. */
   readonly bytesSent: number
-  /** What was used. */
+  /** The method that was used. */
   readonly method: 'sendfile' | 'copy'
 }
 
-/** Below this many bytes waking the thread costs more than copying: measured equal at 256 KiB, half of the time at 1 MiB. */
+/**
+ * The size from which `auto` uses sendfile. Below it, waking the thread costs more than copying.
+ * Both were measured as equal at 256 KiB, and sendfile took half the time at 1 MiB.
+ */
 export const SENDFILE_FROM_BYTES = 256 * 1024
 
-/** By target: when the last transfer to it settles. */
+/** For each stream, a promise that resolves when the last transfer to it has settled. */
 const queues = new WeakMap<Writable, Promise<undefined>>()
 
 /**
- * Sends ranges of files to a socket or stream, as fast as it takes them and never ahead of it. What was written to it before
- * goes first; transfers to one target follow one another in the order of the calls. Any number of them may run at once: those
- * that use sendfile share one thread, in which a slow reader does not hold up the others. The bytes are not checked.
+ * Sends file ranges and bytes to a socket or stream, as fast as it accepts them and never ahead of
+ * it. Earlier writes to the stream go first, and transfers to one stream run in the order of their
+ * calls. Any number of transfers may run at once: those that use sendfile share one thread, in
+ * which a slow receiver does not hold up the others. The bytes are not validated.
  *
- * Resolves when the last byte was handed to the operating system (or to the stream). Rejects with
+ * Resolves when the last byte was handed to the operating system (or to the stream). Rejects with:
  *
- *   TransferCancelledError  the signal; it ends within a turn of 1 MiB at most
- *   ConnectionLostError     the reader has gone, or the stream was destroyed or ended
- *   TransferFailedError     a file ends before its range does; or the sending thread has died, and the socket is destroyed
- *   StorageIoError          a file cannot be read
- *   InvalidArgumentError    `method` is `sendfile` and that cannot be done here; a range is not one
+ * - TransferCancelledError if the signal is aborted, after at most 1 MiB more.
+ * - ConnectionLostError if the receiver has gone, or the stream was destroyed or ended.
+ * - TransferFailedError if a file ends before its range does, or if the sending thread has died, in
+ *   which case the socket is destroyed.
+ * - StorageIoError if a file cannot be read.
+ * - InvalidArgumentError if a range is invalid, or `method` is `sendfile` and that is impossible
+ *   here.
  *
  * Kafka: clients/common/record/FileRecords.java, writeTo
  */
@@ -95,8 +108,9 @@ export async function transfer(options: TransferOptions): Promise<TransferResult
       target.release()
     }
   })()
-  // If one is cancelled while it waits, those after it still wait for those before it.
-  // The outcomes are dropped: each would keep those before it for as long as the stream lives.
+  // The entry also waits for `before`, so that if this transfer is cancelled while it waits, later
+  // ones still wait for the earlier ones. The outcomes are dropped, because each would retain its
+  // predecessors for as long as the stream lives.
   queues.set(
     to,
     Promise.allSettled([before, work]).then(() => undefined),
@@ -155,7 +169,10 @@ function cannotSendfile(to: Writable): InvalidArgumentError {
       })
 }
 
-/** The descriptor of a plain socket. Node has no public name for it. */
+/**
+ * Returns the descriptor of a plain socket, or undefined for any other stream. Node has no public
+ * API for it.
+ */
 function socketFd(to: Writable): number | undefined {
   if (!(to instanceof Socket)) return undefined
   const { _handle: handle } = to as unknown as {
@@ -167,7 +184,10 @@ function socketFd(to: Writable): number | undefined {
   return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
 }
 
-/** After a start that failed: the process may have had no descriptor or thread left. */
+/**
+ * The time after a failed start of the thread before the next attempt. The process may just have
+ * run out of descriptors or threads.
+ */
 const RESTART_MS = 60_000
 
 let shared: SendfileThread | undefined
@@ -183,7 +203,7 @@ async function readyThread(): Promise<SendfileThread | undefined> {
   return undefined
 }
 
-/** False if it cannot be done this way; nothing was sent then. */
+/** Sends the parts with sendfile. Returns false, with nothing sent, if that is not possible. */
 async function sendfileParts(
   target: TransferTarget,
   parts: readonly (LogSlice | Uint8Array)[],
@@ -203,7 +223,7 @@ async function sendfileParts(
   target.bytesSent = end.bytesSent
   if (end.outcome === 'sent') return true
   if (end.outcome === 'died') {
-    // How far it came is unknown, and so is what would have to follow.
+    // The number of bytes sent is unknown, so the stream cannot be continued.
     target.stream.destroy()
     throw new TransferFailedError('the thread that sends files has died', {
       bytesSent: end.bytesSent,
@@ -217,7 +237,9 @@ async function sendfileParts(
   throw errorOf(end, target, parts)
 }
 
-/** The errors of a file system, or of something that is not a socket, for an unsupported call. */
+/**
+ * The error codes with which a file system, or a descriptor that is not a socket, refuses sendfile.
+ */
 const UNSUPPORTED = new Set(['EINVAL', 'ENOSYS', 'EOPNOTSUPP', 'ENOTSUP', 'ENOTSOCK'])
 
 function partOf(part: LogSlice | Uint8Array): SendfilePart {
@@ -226,7 +248,10 @@ function partOf(part: LogSlice | Uint8Array): SendfilePart {
   return { fd: file.fd, position, length }
 }
 
-/** Errors of the connection; all others of a call that sends a file are the file's. */
+/**
+ * The error codes that mean a lost connection. Any other error of sendfile is attributed to the
+ * file.
+ */
 const LOST = new Set([
   'EPIPE',
   'ECONNRESET',
@@ -252,7 +277,7 @@ function errorOf(
     if (slice !== undefined && !LOST.has(code))
       return storageIoError('send', slice.file.path, cause)
     target.lose(cause)
-    // A write of Node's that fails so destroys it, too.
+    // Node also destroys a socket when one of its own writes fails in this way.
     target.stream.destroy()
   } else if (outcome === 'short' && slice !== undefined) {
     const { file, position, length } = slice
