@@ -56,7 +56,7 @@ export interface DecodedKeys {
   readonly identityOf: (view: RecordView) => Buffer
 }
 
-/** What the first pass of `--latest-per-key` has found in a stored partition. */
+/** The result of the first pass of `--latest-per-key` over a stored partition. */
 export interface PartitionTable {
   readonly source: RecordSource
   /** The selection of the first pass. */

@@ -13,9 +13,9 @@ import { PRODUCER_ID_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layou
 import type { FindingCode, FindingReporter } from '../finding.ts'
 
 /**
- * Checks the inside of one batch whose checksum is right, for `verify` and the repairs: that the
- * header's fields agree with each other, and that the records are well-formed. Each problem is
- * reported as a finding, with a code such as `L8-record-count` (sources/finding.ts).
+ * Checks the inside of one batch whose checksum is right, for `verify`: that the header's fields
+ * agree with each other, and that the records are well-formed. Each problem is reported as a
+ * finding, with a code such as `L8-record-count` (sources/finding.ts).
  */
 
 const UNUSED_ATTRIBUTES = 0xff80

@@ -147,7 +147,7 @@ const GENERAL_HINT = `write PATH OP VALUE with one of = != < <= > >= ~, and join
 
 /**
  * Parses a condition. Throws InvalidArgumentError that names the cause, unless the decision is left
- * to the records through {@link Condition.doubt}.
+ * to the records through {@link WhereCondition.doubt}.
  */
 export function parseCondition(text: string, options: MatchOptions = {}): Condition {
   const { ignoreCase = false } = options
