@@ -1,14 +1,20 @@
 import { parsePartitionFolder } from '../storage/index.ts'
 
-/** What a cluster's metadata says of its topics. */
+/** The topics in a cluster's metadata, by name and by topic id. */
 export interface KnownTopics {
   readonly byName: ReadonlyMap<string, unknown>
   readonly byId: ReadonlyMap<string, { readonly name: string }>
 }
 
 /**
- * The name that a partition directory should have, if the metadata has its topic id for another topic than its name says. Undefined if the name
- * is right, or that of no topic: a copy under a new name can become one.
+ * Detects a partition directory that carries the name of the wrong topic, and returns the name that
+ * it should have. That is the case if its name and its topic id belong to two different topics of
+ * the metadata.
+ *
+ * Returns undefined if the name is right, or if the metadata lacks the topic id or the named topic.
+ * A copy under an unused name is not misnamed, because it can become a new topic.
+ * @param name the directory's name, such as `orders-0`
+ * @param topicId the id in the directory's `partition.metadata`
  */
 export function rightFolderName(
   name: string,

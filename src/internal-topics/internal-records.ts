@@ -25,7 +25,13 @@ import {
 } from '../protocol/metadata-record.ts'
 import { ProtocolReader } from '../protocol/reader.ts'
 
-/** Records of Kafka's internal topics as JSON, from the generated codecs. */
+/**
+ * Decodes the records of Kafka's internal topics to JSON, with the generated codecs.
+ *
+ * The records come in two layouts. A coordinator's record has an int16 type at the start of its key
+ * and an int16 version at the start of its value. A framed record, as in the metadata log, has no
+ * key, and its value begins with three varints: the frame version, the type and the version.
+ */
 
 type Codecs =
   | { readonly kind: 'coordinator'; readonly codecs: CoordinatorCodecs }
@@ -39,38 +45,46 @@ const DECODERS = {
   'remote-metadata': { kind: 'framed', codecs: REMOTE_LOG_CODECS },
 } as const satisfies Readonly<Record<InternalDecoder, Codecs>>
 
-/** A message of a record. */
+/** The decoded key or value of a record. */
 export interface DecodedMessage {
-  /** As in Kafka's schema, without `Key` and `Value`: `OffsetCommit`, `TopicRecord`. */
+  /**
+   * The message's name in Kafka's schema, without the suffix `Key` or `Value`, such as
+   * `OffsetCommit` or `TopicRecord`.
+   */
   readonly type: string
-  /** The number on disk. */
+  /** The number that identifies the type on disk. */
   readonly typeId: number
   readonly version: number
-  /** JSON text as Kafka's converters print it. */
+  /** The message as JSON text, as Kafka's converters print it. */
   readonly data: string
-  /** The same as its codec reads it. */
+  /** The message as the object that its codec returns. */
   readonly value: unknown
 }
 
 export type DecodedRecord =
   | {
       readonly kind: 'record'
-      /** Undefined for metadata, whose records have none. */
+      /** The key, or undefined for a framed record, which has none. */
       readonly key: DecodedMessage | undefined
-      /** Null deletes what the key names. */
+      /** The value, or null for a tombstone. */
       readonly value: DecodedMessage | null
     }
-  /** A type that a newer Kafka writes. */
+  /** The record has a type that only a newer Kafka writes. */
   | { readonly kind: 'unknown'; readonly typeId: number }
-  /** Of a version that is not known, or not such a record at all. */
+  /** The record has an unknown version, or its bytes are not a record of this topic at all. */
   | {
       readonly kind: 'unreadable'
       readonly reason: string
-      /** The type and the version that the bytes name, if a newer Kafka wrote them. */
+      /**
+       * The record's type and version, if the version is too new. Undefined for any other reason.
+       */
       readonly newer: { readonly typeId: number; readonly version: number } | undefined
     }
 
-/** Never throws: what cannot be read is shown as it is. */
+/**
+ * Decodes one record. Bad bytes never cause an error: the result is then `unknown` or `unreadable`,
+ * so that the caller can print the bytes as they are.
+ */
 export function decodeInternalRecord(
   decoder: InternalDecoder,
   record: { readonly key: Buffer | null; readonly value: Buffer | null },
@@ -99,7 +113,7 @@ function decodeFramed(codecs: FramedCodecs, value: Buffer | null): DecodedRecord
   return { kind: 'record', key: undefined, value: decoded(found.message.name, found) }
 }
 
-/** The second varint. */
+/** Returns the type of a framed record, which is its second varint. */
 function typeIdOf(value: Buffer): number {
   return framedStart(value).typeId
 }
@@ -140,7 +154,8 @@ function decoded(type: string, { message, version, value }: VersionedMessage): D
 }
 
 /**
- * Subscriptions and assignments in a classic group of consumers are messages of their own.
+ * Decodes the subscriptions and assignments in the record of a classic consumer group, which are
+ * messages nested in byte fields. Returns any other message unchanged.
  *
  * Kafka: tools/DumpLogSegments.scala, OffsetsMessageParser
  */
@@ -156,7 +171,7 @@ function withConsumerProtocol(found: VersionedMessage): VersionedMessage {
   return { ...found, value: { ...value, members } }
 }
 
-/** The message in some bytes, or the bytes if they are not one. */
+/** Decodes a nested message, or returns the bytes unchanged if they are not such a message. */
 function embedded<T>(message: Message<T>, bytes: Buffer): EmbeddedMessage | Buffer {
   const found = embeddedMessage(message, bytes)
   return found === undefined ? bytes : new EmbeddedMessage(message, found.value, found.version)

@@ -2,16 +2,17 @@ import { NamePattern } from '../base/text/name-pattern.ts'
 import { byTopic, isKafkasOwn } from './internal-topics.ts'
 import { namesText } from './placement/notes.ts'
 
-/** A topic's name, or an expression for topics. */
+/** One value of a flag such as `--topic`: a topic's name, or an expression that selects topics. */
 export class TopicPattern extends NamePattern {
   constructor(text: string, flag = '--topic') {
     super(text, flag, 'topic')
   }
 
   /**
-   * Throws InvalidArgumentError if a shell or kcat would choose one of these topics, because the
-   * user probably means it too.
-   * @param others the topics that no name or expression of the flag has chosen
+   * Throws InvalidArgumentError if the pattern does not select a topic that it would select as a
+   * shell's glob or in kcat, because the user probably meant that topic too. Kafka's internal
+   * topics are ignored.
+   * @param others the topics that no value of the flag has selected
    */
   refuseLeftOut(others: readonly string[]): void {
     const leftOut = others.filter((it) => !isKafkasOwn(it) && this.mayMean(it)).sort(byTopic)

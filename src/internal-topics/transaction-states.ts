@@ -1,4 +1,9 @@
-/** States of a transactional id, at the number that records carry. Kafka: coordinator/transaction/TransactionState.java */
+/**
+ * The states of a transactional id. A state's index is the number that stands for it in the records
+ * of `__transaction_state`.
+ *
+ * Kafka: coordinator/transaction/TransactionState.java
+ */
 export const TRANSACTION_STATES = [
   'Empty',
   'Ongoing',

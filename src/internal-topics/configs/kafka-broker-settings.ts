@@ -1,13 +1,21 @@
+/**
+ * The table of Kafka's broker settings, with their types and defaults, and Kafka's rules for which
+ * of them are secret and which can be changed on a running broker.
+ */
 import { isSince } from '../metadata/releases.ts'
 import { atLevels } from './levels.ts'
 import type { ConfigType } from './type.ts'
 
-/** Where a running broker takes another value of a setting: nowhere, for all brokers, or for each broker alone. */
+/**
+ * Whether a setting can be changed while a broker runs: not at all (`fixed`), for the whole cluster
+ * (`cluster`), or only for one broker at a time (`node`). Kafka's documentation calls these update
+ * modes read-only, cluster-wide and per-broker.
+ */
 export type AlteredWhere = 'fixed' | 'cluster' | 'node'
 
 export interface KafkaBrokerSetting {
   readonly type: ConfigType
-  /** As Kafka prints it; null for none. */
+  /** The default as Kafka prints it, or null if there is none. */
   readonly defaultValue: string | null
   readonly altered: AlteredWhere
 }
@@ -20,10 +28,11 @@ type Row = readonly [
 ]
 
 /**
- * Every setting of a broker of Kafka 4.1, also of those that kafkats has no use for.
+ * Every broker setting of Kafka 4.1, including those that kafkats does not use.
+ * test/interop/serve/raw-admin.test.ts compares the table with a real broker's description of its
+ * settings.
  *
- * Kafka: core/server/KafkaConfig.scala, DynamicBrokerConfig.scala; test/interop/serve/raw-admin.test.ts compares the table
- * with what a broker describes.
+ * Kafka: core/server/KafkaConfig.scala, DynamicBrokerConfig.scala
  */
 // prettier-ignore
 const ROWS: readonly Row[] = [
@@ -345,7 +354,7 @@ const ROWS: readonly Row[] = [
   ['unclean.leader.election.enable', 'BOOLEAN', 'false', 'cluster'],
 ]
 
-/** What later releases added or changed. */
+/** The rows that each release after 4.1 added or changed. */
 // prettier-ignore
 const LATER_ROWS: Readonly<Record<string, readonly Row[]>> = {
   '4.2': [
@@ -401,7 +410,10 @@ const LATER_ROWS: Readonly<Record<string, readonly Row[]>> = {
 
 export type KafkaBrokerSettings = ReadonlyMap<string, KafkaBrokerSetting>
 
-/** The settings of a broker by name, as the release has them to which a level of metadata.version belongs. */
+/**
+ * Returns the broker settings, by name, of the Kafka release to which a level of metadata.version
+ * belongs.
+ */
 export const brokerSettingsAt = atLevels((level): KafkaBrokerSettings => {
   const later = Object.entries(LATER_ROWS).filter(([release]) => isSince(release, level))
   return settingsOf([...ROWS, ...later.flatMap(([, changed]) => changed)])
@@ -416,19 +428,31 @@ function settingsOf(rows: readonly Row[]): KafkaBrokerSettings {
   )
 }
 
-/** Settings that name files and secrets of a listener. Kafka: common/config/SslConfigs.RECONFIGURABLE_CONFIGS */
+/**
+ * The settings that name a listener's key stores and secrets. A running broker accepts them only
+ * with a listener's prefix.
+ *
+ * Kafka: common/config/SslConfigs.RECONFIGURABLE_CONFIGS
+ */
 const PER_LISTENER: ReadonlySet<string> = new Set([
   ...['ssl.keystore.type', 'ssl.keystore.location', 'ssl.keystore.password', 'ssl.key.password'],
   ...['ssl.truststore.type', 'ssl.truststore.location', 'ssl.truststore.password'],
   ...['ssl.keystore.certificate.chain', 'ssl.keystore.key', 'ssl.truststore.certificates'],
 ])
-/** Settings of a listener that hold for all brokers. Kafka: DynamicBrokerConfig.ClusterLevelListenerConfigs */
+/**
+ * The settings that can be set for the whole cluster even with a listener's prefix.
+ *
+ * Kafka: DynamicBrokerConfig.ClusterLevelListenerConfigs
+ */
 const OF_ALL_BROKERS: ReadonlySet<string> = new Set([
   ...['max.connections', 'max.connection.creation.rate', 'num.network.threads'],
 ])
 const LISTENER = /^listener\.name\.[^.]*\.(.*)$/s
 
-/** The setting of Kafka with a name that may have the prefix of a listener; a prefixed one is described as fixed. */
+/**
+ * Looks up a setting whose name may have the prefix `listener.name.NAME.`. A prefixed setting is
+ * described as `fixed`. Returns undefined if Kafka has no such setting.
+ */
 export function kafkaSetting(
   settings: KafkaBrokerSettings,
   name: string,
@@ -438,24 +462,34 @@ export function kafkaSetting(
   return own ?? (base && { ...base, altered: 'fixed' })
 }
 
-/** These can only be set on a running broker. Kafka: server/config/QuotaConfig.java */
+/**
+ * The replication throttles. They are not in the table, because they can be set only on a running
+ * broker.
+ *
+ * Kafka: server/config/QuotaConfig.java
+ */
 const THROTTLES: ReadonlySet<string> = new Set([
   'leader.replication.throttled.rate',
   'follower.replication.throttled.rate',
   'replica.alter.log.dirs.io.max.bytes.per.second',
 ])
 
-/** Whether a value must not be shown. As in Kafka, that includes each setting of an unknown type. */
+/**
+ * Returns whether a setting's value must be hidden. As in Kafka, that includes every setting whose
+ * type is unknown.
+ */
 export function isSensitiveSetting(settings: KafkaBrokerSettings, name: string): boolean {
   return !THROTTLES.has(name) && (kafkaSetting(settings, name)?.type ?? 'PASSWORD') === 'PASSWORD'
 }
 
-/** A setting's name without the prefix of a listener. */
+/** Returns a setting's name without the prefix of a listener. */
 export const baseName = (name: string): string => LISTENER.exec(name)?.[1] ?? name
 
 /**
- * Why settings of a broker may not be altered while it runs, in Kafka's words; undefined if they may.
- * @param isFixed whether kafkats takes no other value of a setting; undefined for one that it has no use for
+ * Returns Kafka's error message if some of these settings cannot be changed on a running broker, or
+ * undefined if all can.
+ * @param isFixed says whether kafkats cannot change a setting while it runs. It returns undefined
+ * for a setting that kafkats does not use, and then Kafka's update mode decides.
  */
 export function alterationFault(
   settings: KafkaBrokerSettings,
@@ -470,7 +504,10 @@ export function alterationFault(
   return `These security configs can be dynamically updated only per-listener using the listener prefix: HashSet(${security.join(', ')})`
 }
 
-/** Why settings of all brokers are refused that each broker has for itself, in Kafka's words. */
+/**
+ * Returns Kafka's error message if some of these settings can be set only for one broker and not as
+ * the cluster's default, or undefined if there is no such setting.
+ */
 export function perBrokerFault(
   settings: KafkaBrokerSettings,
   names: Iterable<string>,

@@ -1,7 +1,11 @@
+/**
+ * Derives the settings that Kafka has at a level of the feature metadata.version. The level stands
+ * for the Kafka release whose behaviour applies.
+ */
 import { isSince } from '../metadata/releases.ts'
 import type { ConfigKey } from './type.ts'
 
-/** Keeps what `make` returns for each level of metadata.version. */
+/** Wraps `make` so that its result is computed once for each level of metadata.version. */
 export function atLevels<Made>(make: (level: number) => Made): (level: number) => Made {
   const made = new Map<number, Made>()
   return (level) => {
@@ -13,7 +17,10 @@ export function atLevels<Made>(make: (level: number) => Made): (level: number) =
   }
 }
 
-/** The settings of a table that Kafka has at a level of metadata.version, with its checks. */
+/**
+ * Returns a function that gives the settings of `table` that exist at a level of metadata.version,
+ * each with the check that the level's release applies.
+ */
 export function settingsAt<Key extends ConfigKey>(
   table: ReadonlyMap<string, Key>,
 ): (level: number) => ReadonlyMap<string, Key> {

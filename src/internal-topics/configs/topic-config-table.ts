@@ -12,21 +12,27 @@ import {
   type ConfigValue,
 } from './type.ts'
 
-/** A setting of topics. */
+/** The definition of a topic setting. */
 export interface TopicConfigKey extends ConfigKey {
-  /** The broker's settings that are its default: the exact one first, then those in other units. */
+  /**
+   * The broker settings that supply its default: first the one in the same unit, then those in
+   * other units.
+   */
   readonly synonyms: readonly string[]
 }
 
 const MIB = 1024 * 1024
 const LONG_MAX = '9223372036854775807'
 
-/** Of a setting that only tests use and that is not described to clients. */
+/**
+ * The name of a setting that only tests use, and that is not described to clients unless it is set.
+ */
 const INTERNAL_SEGMENT_BYTES = 'internal.segment.bytes'
 
 /**
- * Every setting of topics in brokers up to 4.4: names, types, defaults and limits, in the order in which Kafka checks them, so
- * that of several wrong ones the same is named.
+ * Every topic setting of Kafka up to 4.4, with its type, default and limits. The order is the one
+ * in which Kafka checks them, so that an error names the same setting as Kafka's if several are
+ * invalid.
  *
  * Kafka: storage/internals/log/LogConfig.java, server/config/ServerTopicConfigSynonyms.java
  */
@@ -415,17 +421,21 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
   ],
 ])
 
-/** The settings that topics have at a level of metadata.version. */
+/** Returns the settings that topics have at a level of metadata.version. */
 export const topicConfigsAt = settingsAt(TOPIC_CONFIGS)
 
-/** Whether a setting is described though it is not set: not if only tests use it. */
+/**
+ * Returns whether a setting is described to clients even if it is not set. That holds for all but
+ * the setting for tests.
+ */
 export const isShown = (name: string): boolean => name !== INTERNAL_SEGMENT_BYTES
 
 /**
- * Refuses settings of a topic that are none, in Kafka's words.
- * @param own what is set for the topic
- * @param defaults the broker's, by the topics' names
- * @param level of metadata.version, which decides what settings there are, and their limits
+ * Validates a topic's settings, and rejects unknown names and invalid values with Kafka's messages.
+ * @param overrides the settings that are set for the topic
+ * @param defaults the broker's defaults, under the names of the topic settings
+ * @param level the level of metadata.version, which decides which settings exist and what their
+ * limits are
  * @throws InvalidConfigError
  */
 export function checkTopicConfigs(
@@ -443,7 +453,8 @@ export function checkTopicConfigs(
   for (const [name, key] of known) {
     const text = own.get(name) ?? defaults[name] ?? key.defaultValue
     if (text === null) continue
-    // The broker's own settings were checked at the start, by rules that are wider for tests.
+    // The broker's defaults are not checked again. They were checked at startup, by rules that
+    // allow more for the sake of tests.
     const isOwn = own.has(name)
     const parsed = parseConfigValue(name, isOwn ? key : { ...key, check: undefined }, text)
     if ('error' in parsed) throw new InvalidConfigError(parsed.error)

@@ -1,4 +1,13 @@
-/** The types of settings, and their codes in responses. Kafka: common/config/ConfigDef.java */
+/**
+ * Parses, checks and prints the values of settings as Kafka's `ConfigDef` does, with the same error
+ * messages.
+ */
+
+/**
+ * The types of settings, with their codes in a DescribeConfigs response.
+ *
+ * Kafka: common/config/ConfigDef.java
+ */
 export const CONFIG_TYPES = {
   BOOLEAN: 1,
   STRING: 2,
@@ -15,19 +24,19 @@ export type ConfigType = keyof typeof CONFIG_TYPES
 
 export type ConfigValue = boolean | string | bigint | number | readonly string[]
 
-/** A check of a value that has its type. @returns Kafka's message if it is refused */
+/** Validates a parsed value. Returns Kafka's error message, or undefined if the value is valid. */
 export type ConfigCheck = (value: ConfigValue, name: string) => string | undefined
 
-/** What a setting is, apart from its name. */
+/** The definition of a setting, without its name. */
 export interface ConfigKey {
   readonly type: ConfigType
-  /** As text; null if there is none. */
+  /** The default as text, or null if there is none. */
   readonly defaultValue: string | null
   readonly documentation: string
-  /** The first release that has it; undefined for 4.1 and older ones. */
+  /** The first Kafka release that has the setting. Undefined if 4.1 has it. */
   readonly since?: string
   readonly check?: ConfigCheck | undefined
-  /** The check of all releases before the named one. */
+  /** The check that replaces `check` in all releases before the release `before`. */
   readonly earlier?: { readonly before: string; readonly check: ConfigCheck }
 }
 
@@ -38,8 +47,8 @@ const INTEGER = /^[+-]?\d+$/
 const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
 
 /**
- * A setting's value from its text. What is refused is refused in Kafka's words, which name the setting.
- * @returns the value, or `error`
+ * Parses and validates the text of a setting's value.
+ * @returns the value, or Kafka's error message, which names the setting
  */
 export function parseConfigValue(
   name: string,
@@ -58,7 +67,10 @@ export function parseConfigValue(
   return error === undefined ? { value } : { error }
 }
 
-/** Java does not trim Unicode's other blanks, and Kafka would not start with a number that has one. */
+/**
+ * Trims ASCII whitespace. Java does not trim Unicode's other spaces, so Kafka would not start with
+ * a number that has one.
+ */
 export function withoutBlanks(text: string): string {
   let [start, end] = [0, text.length]
   while (start < end && BLANKS.includes(text.charAt(start))) start++
@@ -91,13 +103,13 @@ function valueOf(type: ConfigType, text: string): ConfigValue | undefined {
   }
 }
 
-/** A value as Kafka prints it: without the blanks and the odd case that its text may have. */
+/** Formats a value as Kafka prints it, whatever whitespace or case its original text had. */
 export function printConfigValue(value: ConfigValue): string {
   if (typeof value === 'number') return printDouble(value)
   return typeof value === 'object' ? value.join(',') : String(value)
 }
 
-/** As Java prints a double. */
+/** Formats a number as Java's `Double.toString` does. */
 function printDouble(value: number): string {
   const size = Math.abs(value)
   if (size !== 0 && (size < 1e-3 || size >= 1e7)) {
@@ -131,7 +143,10 @@ export function between(min: number, max: number): ConfigCheck {
     (isAbove(value, max) ? refused(name, value, `Value must be no more than ${max}`) : undefined)
 }
 
-/** A level of compression: in a range, or the value for the codec's own default. */
+/**
+ * Accepts a compression level from `min` to `max`, both included, or the value that stands for the
+ * codec's default.
+ */
 export function levelOrDefault(min: number, max: number, defaultValue: number): ConfigCheck {
   return (value, name) =>
     value === BigInt(defaultValue) || !(isBelow(value, min) || isAbove(value, max))
@@ -139,7 +154,7 @@ export function levelOrDefault(min: number, max: number, defaultValue: number): 
       : refused(name, value, `Value must be between ${min} and ${max} or equal to ${defaultValue}`)
 }
 
-/** One of several words, or a list of such. */
+/** Accepts one of `choices`, or a list that has only such words. */
 export function oneOf(...choices: readonly string[]): ConfigCheck {
   return (value, name) => {
     const words = typeof value === 'object' ? value : [String(value)]
@@ -150,7 +165,11 @@ export function oneOf(...choices: readonly string[]): ConfigCheck {
   }
 }
 
-/** Kafka: server/config/... ThrottledReplicaListValidator */
+/**
+ * Accepts `*`, or a list of `PARTITION:BROKER` pairs.
+ *
+ * Kafka: ThrottledReplicaListValidator in server/config
+ */
 export function throttledReplicas(value: ConfigValue, name: string): string | undefined {
   const words = typeof value === 'object' ? value : []
   const isValid = words.join() === '*' || words.every((word) => /^\d+:\d+$/.test(word))

@@ -3,16 +3,21 @@ import { NEWEST_LEVEL, RECORD_LEVELS } from '../metadata/releases.ts'
 import type { CommittedOffset, OffsetKey } from './offset-store.ts'
 
 /**
- * The records of committed offsets as Kafka 4.1 writes them: in version 4, or 1 if the client chose when they expire.
+ * The version in which Kafka 4.1 writes the record of a committed offset. It writes version 1
+ * instead if the client chose when the offset expires.
  *
  * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
  */
 const OFFSET_VERSION = 4
-/** Where brokers do not load that one. */
+/** The version for older brokers, which do not load version 4. */
 const EARLIER_OFFSET_VERSION = 3
 const OFFSET_VERSION_WITH_EXPIRY = 1
 
-/** @param level of metadata.version of the directory */
+/**
+ * Encodes the record of `__consumer_offsets` that commits an offset.
+ * @param level the level of metadata.version of the log directory, which decides the record's
+ * version
+ */
 export function offsetRecord(
   key: OffsetKey,
   committed: CommittedOffset,
@@ -31,6 +36,7 @@ export function offsetRecord(
   )
 }
 
+/** Encodes the record of `__consumer_offsets` that deletes a committed offset. */
 export function offsetTombstone(key: OffsetKey): CoordinatorRecord {
   return writeGroupRecord({ type: 'OffsetCommit', key, value: null }, OFFSET_VERSION)
 }

@@ -2,22 +2,28 @@ import { ChurnedMap } from '../../base/collections/churned-map.ts'
 import { int64ToNumber } from '../../base/bytes/int64.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 
-/** A committed offset of a group, and what was said with it. */
+/** An offset that a group has committed, with the other fields of the commit. */
 export interface CommittedOffset {
   readonly offset: bigint
-  /** −1 if unknown. */
+  /** The leader epoch that the consumer committed with the offset, or −1 if it is unknown. */
   readonly leaderEpoch: number
   readonly metadata: string
   readonly commitTimestamp: bigint
-  /** Set by old clients that choose their own retention; −1 otherwise. */
+  /** The expiry time that an old client has chosen itself, or −1. */
   readonly expireTimestamp: bigint
-  /** All zeros if the client named the topic. */
+  /** The topic's id, or all zeros if the client gave only the topic's name. */
   readonly topicId: string
-  /** The offset of its record: of a transactional and a plain commit the later one counts. */
+  /**
+   * The offset of the commit's own record in `__consumer_offsets`. If a transaction and a plain
+   * commit write the same key, the later record wins.
+   */
   readonly recordOffset: bigint
 }
 
-/** A third smaller than an object with the same properties: there can be a million, and few offsets need 64 bits. */
+/**
+ * A compact form of a committed offset, a third smaller than a plain object. A store can hold a
+ * million of them, and few offsets need 64 bits.
+ */
 class StoredOffset implements CommittedOffset {
   readonly #offset: number | bigint
   readonly #recordOffset: number | bigint
@@ -27,7 +33,10 @@ class StoredOffset implements CommittedOffset {
   readonly expireTimestamp: bigint
   readonly topicId: string
 
-  /** @param before what is equal in it is shared: offsets that are read from a log have copies of their own */
+  /**
+   * @param previous the offset that was stored last. Equal fields share its values, because each
+   * record that is decoded from a log has copies of its own.
+   */
   constructor(value: CommittedOffset, before = value) {
     this.#offset = smallest(value.offset)
     this.#recordOffset = smallest(value.recordOffset)
@@ -47,10 +56,12 @@ class StoredOffset implements CommittedOffset {
   }
 }
 
+/** Returns `known` in place of an equal value, so that both use the same memory. */
 function shared<Value>(value: Value, known: Value): Value {
   return value === known ? known : value
 }
 
+/** Converts a bigint to a number, which takes less memory, unless that would lose digits. */
 function smallest(value: bigint): number | bigint {
   const number = int64ToNumber(value)
   return Number.isSafeInteger(number) ? number : value
@@ -62,10 +73,13 @@ export interface OffsetKey {
   readonly partition: number
 }
 
-/** A producer's transaction in one partition of `__consumer_offsets`. A marker ends it there and nowhere else. */
+/**
+ * A producer's transaction in one partition of `__consumer_offsets`. A marker ends it only in that
+ * partition.
+ */
 export interface OffsetTransaction {
   readonly producerId: bigint
-  /** Of `__consumer_offsets`. */
+  /** The partition of `__consumer_offsets`. */
   readonly coordinatorPartition: number
 }
 
@@ -73,12 +87,15 @@ function transactionKey({ producerId, coordinatorPartition }: OffsetTransaction)
   return `${coordinatorPartition}/${producerId}`
 }
 
-/** Topic, then partition. */
+/** A group's committed offsets, by topic and then by partition. */
 export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffset>>
 
 const NO_OFFSETS: GroupOffsets = new Map()
 
-/** Of topics. Each record of a log has its own copy, and a thousand groups may name the same. */
+/**
+ * Interns topic names. Each decoded record has its own copy of the name, and a thousand groups may
+ * read the same topic.
+ */
 const recentNames = new Map<string, string>()
 const MAX_RECENT_NAMES = 20_000
 
@@ -91,10 +108,13 @@ function sharedName(topic: string): string {
   return topic
 }
 
-/** A map of three levels without empty ones. */
+/** A map by group, topic and partition. Inner maps are removed when they become empty. */
 class OffsetMap<Value extends object> {
   readonly groups = new ChurnedMap<string, Map<string, Map<number, Value>>>()
-  /** Of all that it ever had. Made-up numbers are not looked up: a client could choose them to collide. */
+  /**
+   * The bitwise OR of all partition numbers that were ever set. A number with any other bit is not
+   * looked up, because a client could choose numbers whose hashes collide.
+   */
   #partitionBits = 0
 
   get({ group, topic, partition }: OffsetKey): Value | undefined {
@@ -117,7 +137,7 @@ class OffsetMap<Value extends object> {
     this.#partitionBits |= partition
   }
 
-  /** Keys may be deleted meanwhile. */
+  /** Iterates over a group's keys. The caller may delete keys during the iteration. */
   *keysOf(group: string): Generator<OffsetKey, void, void> {
     for (const [topic, partitions] of this.groups.get(group) ?? []) {
       for (const partition of partitions.keys()) yield { group, topic, partition }
@@ -133,11 +153,11 @@ class OffsetMap<Value extends object> {
   }
 }
 
-/** What a transaction has written. */
+/** The offsets that one transaction has written. */
 class PendingOffsets extends OffsetMap<CommittedOffset> {
-  /** Those that were replaced or removed count, too. */
+  /** The number of offsets written, including those that were later replaced or removed. */
   writtenCount = 0
-  /** Its {@link transactionKey}. */
+  /** The {@link transactionKey} of the transaction. */
   readonly owner: string
 
   constructor(owner: string) {
@@ -146,37 +166,46 @@ class PendingOffsets extends OffsetMap<CommittedOffset> {
   }
 }
 
-/** The transactions over one offset, if there are several. */
+/** The transactions that have written the same key, if there are several. */
 class SharedOffset extends Set<PendingOffsets> {
-  /** How many large transactions had ended when these were last looked through. */
+  /** The store's `#lazyEndCount` when this set was last searched for ended transactions. */
   endings = -1
 }
 
-/** A transaction of more offsets may be settled after its end. */
+/**
+ * The number of offsets that are settled in one step. A transaction that has written more is
+ * settled lazily after its end.
+ */
 const SETTLED_AT_ONCE = 200
-/** Where {@link OffsetStore.roughCountOf} stops. */
+/** The count at which {@link OffsetStore.roughCountOf} stops counting. */
 export const MANY_OFFSETS = 5000
 
 /**
- * Offsets that groups have committed, and those that open transactions will commit or not.
+ * The offsets that groups have committed, and the pending offsets of open transactions.
+ *
+ * When a transaction ends, its offsets are settled: they become committed offsets, or are dropped.
+ * A large transaction can be settled lazily, in steps, so that it does not block the broker's event
+ * loop. A lookup therefore first settles the key or the group that it reads.
  *
  * Kafka: coordinator/group/OffsetMetadataManager.java
  */
 export class OffsetStore {
   readonly #committed = new OffsetMap<CommittedOffset>()
-  /** By {@link transactionKey}: what an open transaction has written. */
+  /** The offsets of each open transaction, by {@link transactionKey}. */
   readonly #pending = new Map<string, PendingOffsets>()
-  /** Transactions that have ended, with the offsets that have not been taken over or dropped yet. */
+  /** The transactions that have ended and still have unsettled offsets, with their outcomes. */
   readonly #ended = new Map<PendingOffsets, 'COMMIT' | 'ABORT'>()
-  /** Which transactions are open over a partition's offset; mostly one. */
+  /** The open or unsettled transactions that have written each key. There is usually only one. */
   readonly #transactions = new OffsetMap<PendingOffsets | SharedOffset>()
+  /** The offset that was stored last, with which the next one shares equal fields. */
   #last: CommittedOffset | undefined
+  /** The number of transactions that have ended without being settled at once. */
   #endings = 0
   #metadataChars = 0
   #size = 0
   #overlaps = 0
 
-  /** The metadata of all offsets together, committed and pending. */
+  /** The total length of the metadata strings of all offsets, committed and pending. */
   get metadataChars(): number {
     return this.#metadataChars
   }
@@ -186,7 +215,10 @@ export class OffsetStore {
     return this.#size
   }
 
-  /** Pending offsets beside another transaction's over the same partition. A look at that offset may have to go through all. */
+  /**
+   * The number of pending offsets whose key another transaction has also written, not counting the
+   * first of each key. A lookup of such a key may have to visit all its transactions.
+   */
   get overlaps(): number {
     return this.#overlaps
   }
@@ -196,7 +228,10 @@ export class OffsetStore {
     return this.#committed.get(key)
   }
 
-  /** How many offsets a group has, without those of a transaction that is not settled yet. It stops counting at some thousands. */
+  /**
+   * Counts a group's committed offsets, without those of unsettled transactions. It stops counting
+   * once it reaches {@link MANY_OFFSETS}.
+   */
   roughCountOf(group: string): number {
     let count = 0
     for (const partitions of this.#committed.groups.get(group)?.values() ?? []) {
@@ -206,7 +241,9 @@ export class OffsetStore {
     return count
   }
 
-  /** What an open transaction has written. */
+  /**
+   * Returns the offsets that an open transaction has written, or undefined if it has written none.
+   */
   pendingOf(transaction: OffsetTransaction): Pick<OffsetMap<CommittedOffset>, 'get'> | undefined {
     return this.#pending.get(transactionKey(transaction))
   }
@@ -225,12 +262,13 @@ export class OffsetStore {
     return (this.#last = new StoredOffset(value, this.#last))
   }
 
+  /** Updates `size` and `metadataChars` for an offset that is added, removed or replaced. */
   #count(added: CommittedOffset | undefined, removed: CommittedOffset | undefined): void {
     this.#size += Number(added !== undefined) - Number(removed !== undefined)
     this.#metadataChars += (added?.metadata.length ?? 0) - (removed?.metadata.length ?? 0)
   }
 
-  /** Committed when the transaction is. */
+  /** Stores a pending offset, which becomes the committed offset if the transaction commits. */
   commitInTransaction(
     transaction: OffsetTransaction,
     key: OffsetKey,
@@ -239,7 +277,7 @@ export class OffsetStore {
     const owner = transactionKey(transaction)
     let offsets = this.#pending.get(owner)
     if (offsets === undefined) this.#pending.set(owner, (offsets = new PendingOffsets(owner)))
-    // Transactions that have ended must not pile up over an offset.
+    // The key is settled first, so that ended transactions do not pile up on it.
     this.#settleKey(key)
     const before = offsets.get(key)
     this.#count(value, before)
@@ -261,9 +299,10 @@ export class OffsetStore {
   }
 
   /**
-   * The outcome counts at once, but the work for a large transaction is done for each offset when that is next looked at, or by
-   * {@link settleNext}. Until then {@link size}, {@link metadataChars} and {@link keysOfTopics} take its offsets for pending.
-   * @returns whether work is left
+   * Ends a transaction. Lookups see the outcome at once, but each offset of a large transaction is
+   * settled only when it is next read, or by {@link settleNext}. Until then {@link size},
+   * {@link metadataChars} and {@link keysOfTopics} treat it as pending.
+   * @returns whether unsettled offsets are left
    */
   endTransactionLazily(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): boolean {
     const owner = transactionKey(transaction)
@@ -281,7 +320,10 @@ export class OffsetStore {
     return false
   }
 
-  /** Does some of the work that ended transactions have left. @returns false if there was none */
+  /**
+   * Settles one step's worth of the offsets of ended transactions.
+   * @returns false if there was nothing to settle
+   */
   settleNext(): boolean {
     const [offsets] = this.#ended.keys()
     if (offsets === undefined) return false
@@ -295,7 +337,10 @@ export class OffsetStore {
     return true
   }
 
-  /** Does the work that ended transactions have left for a group, also those that end in its pauses. */
+  /**
+   * Settles a group's offsets of ended transactions, including transactions that end between its
+   * steps.
+   */
   *settleInSteps(group: string): Generator<undefined, void, void> {
     let count = 0
     for (const offsets of this.#ended.keys()) {
@@ -316,7 +361,8 @@ export class OffsetStore {
     if (this.#ended.size === 0) return
     const open = this.#transactions.get(key)
     if (open instanceof SharedOffset) {
-      // There may be thousands, and a request may name the offset as often.
+      // The set is searched only if a transaction has ended since the last search. It may have
+      // thousands of transactions, and one request may name the key as many times.
       if (open.endings === this.#endings) return
       open.endings = this.#endings
     }
@@ -325,7 +371,10 @@ export class OffsetStore {
     }
   }
 
-  /** Takes over one offset of a transaction that has ended, or drops it. */
+  /**
+   * Settles one offset of an ended transaction: commits it, or drops it if the transaction was
+   * aborted or a later commit exists.
+   */
   #settleOne(offsets: PendingOffsets, key: OffsetKey): void {
     const value = offsets.get(key)
     if (value === undefined) return
@@ -349,7 +398,7 @@ export class OffsetStore {
     return open instanceof Set ? open : [open]
   }
 
-  /** A tombstone takes pending offsets away too. */
+  /** Applies a tombstone, which removes the key's pending offsets as well as its committed one. */
   remove(key: OffsetKey): void {
     this.#count(undefined, this.get(key))
     this.#committed.delete(key)
@@ -362,7 +411,10 @@ export class OffsetStore {
     this.#transactions.delete(key)
   }
 
-  /** {@link remove} for all that a group has, in a small part of the time: it may be a million. */
+  /**
+   * Removes all offsets of a group, much faster than {@link remove} for each key. A group may have
+   * a million.
+   */
   removeGroup(group: string): void {
     this.#drop(this.#committed, group)
     const transactions = new Set<PendingOffsets>()
@@ -379,7 +431,7 @@ export class OffsetStore {
       this.#drop(offsets, group)
       if (offsets.groups.size > 0) continue
       this.#ended.delete(offsets)
-      // Its marker may go to another coordinator.
+      // The empty transaction is forgotten here, because its marker may go to another coordinator.
       if (this.#pending.get(offsets.owner) === offsets) this.#pending.delete(offsets.owner)
     }
   }
@@ -391,13 +443,15 @@ export class OffsetStore {
     groups.delete(group)
   }
 
-  /** An open transaction may change the offset. */
+  /**
+   * Returns whether an open transaction has written the key, and so may still change its offset.
+   */
   isPending(key: OffsetKey): boolean {
     this.#settleKey(key)
     return this.#transactions.get(key) !== undefined
   }
 
-  /** What open transactions have written for a key. */
+  /** Returns the offsets that open transactions have written for a key. */
   pendingOver(key: OffsetKey): CommittedOffset[] {
     this.#settleKey(key)
     return [...this.#transactionsOver(key)].flatMap((offsets) => offsets.get(key) ?? [])
@@ -408,20 +462,21 @@ export class OffsetStore {
     return this.#transactions.groups.has(group)
   }
 
-  /** All that a group has, committed or pending. */
+  /** Returns the keys of a group's committed and pending offsets. */
   keysOf(group: string): OffsetKey[] {
     return [...this.eachOf(group)]
   }
 
   /**
-   * {@link keysOf} with pauses, in which transactions may end. The keys of those may be there twice.
-   * @param most it stops at so many
+   * Does the work of {@link keysOf} in steps. If a transaction ends between two steps, its keys may
+   * be in the result twice.
+   * @param maxKeys the number of keys at which it stops
    */
   *keysInSteps(group: string, most = Infinity): Generator<undefined, OffsetKey[], void> {
     const pending: OffsetKey[] = []
     const committed: OffsetKey[] = []
     let count = 0
-    // In this order, because pending offsets may be committed meanwhile.
+    // Pending keys come first, because they may become committed between two steps.
     for (const key of this.#transactions.keysOf(group)) {
       if (pending.length >= most) break
       if (this.get(key) === undefined && this.isPending(key)) pending.push(key)
@@ -435,7 +490,10 @@ export class OffsetStore {
     return committed.concat(pending)
   }
 
-  /** {@link keysOf}, one after the other. Offsets may be removed meanwhile. */
+  /**
+   * Yields the keys that {@link keysOf} returns. The caller may remove offsets during the
+   * iteration.
+   */
   *eachOf(group: string): Generator<OffsetKey, void, void> {
     this.#settle(group)
     for (const map of [this.#committed, this.#transactions]) {
@@ -445,11 +503,15 @@ export class OffsetStore {
     }
   }
 
-  /** What all groups have of some topics, committed or pending, and undefined for each look that finds nothing. Offsets may be removed meanwhile. */
+  /**
+   * Yields the keys of all groups' committed and pending offsets in the wanted topics. It yields
+   * undefined for each lookup that finds nothing, so that the caller can pause. The caller may
+   * remove offsets during the iteration.
+   */
   *keysOfTopics(
     wanted: Pick<ReadonlySet<string>, 'has' | 'keys' | 'size'>,
   ): Generator<OffsetKey | undefined, void, void> {
-    // In this order, because pending offsets may be committed meanwhile.
+    // Pending keys come first, because they may become committed during the iteration.
     for (const { groups } of [this.#transactions, this.#committed]) {
       for (const [group, topics] of groups) {
         for (const topic of (wanted.size < topics.size ? wanted : topics).keys()) {

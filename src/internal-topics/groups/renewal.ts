@@ -1,4 +1,7 @@
-/** The records after which the offsets of a group count as committed now, so that they have the whole `offsets.retention.minutes`. */
+/**
+ * Builds the records of `__consumer_offsets` that renew the offsets of groups. A renewed offset
+ * counts as just committed, so it is kept for a whole `offsets.retention.minutes` again.
+ */
 import { type CoordinatorRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import { offsetRecord } from './offset-record.ts'
 import type { GroupReplay } from './replay.ts'
@@ -11,8 +14,9 @@ import type { GroupReplay } from './replay.ts'
 export const GROUP_VERSION = 3
 
 /**
- * The offsets of a classic group without members expire by the time at which it became empty, whenever they were committed. This
- * record sets that time. It is undefined for any other group.
+ * Returns a record that resets the time at which a classic group became empty to `now`. The offsets
+ * of a classic group without members expire by that time, whenever they were committed. Returns
+ * undefined for any other group.
  *
  * Kafka: ClassicGroup.offsetExpirationCondition
  */
@@ -29,8 +33,9 @@ export function emptiedRecord(
 }
 
 /**
- * Commits all offsets again, apart from those that an open transaction has written too: the new commit would hide the transaction's.
- * @param level of metadata.version
+ * Yields the records that commit all offsets again at `now`. It skips a key that an open
+ * transaction has also written, because the new commit would override the transaction's.
+ * @param level the level of metadata.version, which decides the records' version
  */
 export function* renewalRecords(
   replay: GroupReplay,

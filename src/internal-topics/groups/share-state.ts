@@ -5,27 +5,34 @@ import type { ShareSnapshotValue } from '../../protocol/messages/share-snapshot-
 import type { ShareUpdateValue } from '../../protocol/messages/share-update-value.ts'
 import type { Batch } from '../../records/batch.ts'
 
-/** Where a share group is in a partition. */
+/** A share group's progress in one partition. */
 export interface SharePartitionState {
   readonly topicId: string
   readonly partition: number
-  /** All records before it are done; −1 if the group has not read there yet. */
+  /**
+   * The offset before which all records are done, or −1 if the group has not read the partition
+   * yet.
+   */
   readonly startOffset: bigint
   readonly leaderEpoch: number
-  /** Records from the start offset on that are done; −1 if unknown, as before Kafka 4.2. */
+  /**
+   * The number of records from the start offset on that are done, or −1 if it is unknown, as before
+   * Kafka 4.2.
+   */
   readonly deliveryCompleteCount: number
-  /** Of the last record about it, in milliseconds. */
+  /** The timestamp of the last record about this group and partition, in milliseconds. */
   readonly timestamp: bigint
 }
 
 /**
- * Replays the partitions of `__share_group_state`: a snapshot of a group's partition, then updates of it.
+ * Replays the partitions of `__share_group_state`. For each group and partition, that topic has a
+ * snapshot record followed by update records.
  *
  * Kafka: coordinator/share/ShareCoordinatorShard.java, `replay` and `merge`
  */
 export class ShareStateReplay {
   readonly #groups = new Map<string, Map<string, SharePartitionState>>()
-  /** Records that cannot be read. */
+  /** The number of records that could not be decoded. */
   unreadable = 0
 
   add(batch: Batch): void {
@@ -62,6 +69,8 @@ export class ShareStateReplay {
       states.delete(place)
       return
     }
+    // Only a snapshot has a `stateEpoch`, and it replaces the state. In an update, −1 means
+    // unchanged.
     const before = 'stateEpoch' in value ? undefined : states.get(place)
     const { startOffset, leaderEpoch, deliveryCompleteCount } = value
     states.set(place, {

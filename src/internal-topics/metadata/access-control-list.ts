@@ -4,7 +4,7 @@ import { parseAddressRange, parseIpAddress, rangeKey } from '../../base/text/add
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
-/** By Kafka's numbers. Kafka: common/acl/AclOperation.java */
+/** The codes of ACL operations. Kafka: common/acl/AclOperation.java */
 export const OPERATIONS = {
   all: 2,
   read: 3,
@@ -23,55 +23,66 @@ export const OPERATIONS = {
 } as const
 export type Operation = Exclude<keyof typeof OPERATIONS, 'all'>
 
-/** What operations are on, by Kafka's numbers. Kafka: common/resource/ResourceType.java */
+/** The codes of resource types. Kafka: common/resource/ResourceType.java */
 export const RESOURCES = { topic: 2, group: 3, cluster: 4, transactionalId: 5 } as const
 export type Resource = keyof typeof RESOURCES
 
-/** Kafka: common/resource/PatternType.java */
+/** The codes of pattern types. Kafka: common/resource/PatternType.java */
 export const PATTERNS = { match: 2, literal: 3, prefixed: 4 } as const
-/** Kafka: common/acl/AclPermissionType.java */
+/** The permission type of a denial. Kafka: common/acl/AclPermissionType.java */
 export const DENY = 2
 
-/** Stands for every name, address or user. */
+/** The wildcard that matches every resource name, address or user. */
 export const WILDCARD = '*'
 const EVERY_PRINCIPAL = 'User:*'
 
-/** What implies another operation if it is allowed; a denial implies nothing. */
+/** The operations whose permission implies the operation in the key. A denial implies nothing. */
 const IMPLYING: Readonly<Partial<Record<Operation, readonly number[]>>> = {
   describe: [OPERATIONS.read, OPERATIONS.write, OPERATIONS.delete, OPERATIONS.alter],
   describeConfigs: [OPERATIONS.alterConfigs],
 }
 
-/** Who asks. */
+/** The client whose request is being authorized. */
 export interface Requester {
-  /** `User:alice` */
+  /** The principal, such as `User:alice`. */
   readonly principal: string
-  /** The address as Java prints it. */
+  /** The client's IP address, as Java prints it. */
   readonly host: string
 }
 
+/** A resource pattern whose entries may apply to a name. */
 interface Candidate {
-  /** See {@link keyOf}. */
+  /** The pattern's {@link keyOf}. */
   readonly key: string
-  /** One of its entries, if it is a prefix. */
+  /**
+   * One entry of a prefixed pattern, against which the prefix can be compared. Absent for a literal
+   * pattern.
+   */
   readonly prefixed?: AccessControlEntryRecord
 }
 
 /**
- * Access control lists, to look up what they say of an operation. There may be a hundred thousand entries: a change of one
- * touches no other, and a look-up none of another user or address.
+ * A cluster's ACL entries, indexed to decide whether an operation is allowed. There may be a
+ * hundred thousand entries, so a change of one touches no other, and a lookup visits no entry of
+ * another user or address.
  *
  * Kafka: metadata/authorizer/StandardAuthorizerData.java
  */
 export class AccessControlList {
   readonly #byId = new Map<string, AccessControlEntryRecord>()
-  /** By {@link holderOf}, then by {@link keyOf}. */
+  /**
+   * The entries by principal and host ({@link holderOf}), then by resource pattern ({@link keyOf}).
+   */
   readonly #byHolder = new ChurnedMap<string, Map<string, Set<AccessControlEntryRecord>>>()
-  /** Of entries, by {@link keyOf}. */
+  /** The number of entries of each resource pattern, by {@link keyOf}. */
   readonly #counts = new ChurnedMap<string, number>()
-  /** One entry of each prefixed resource, by the hash of its name, then by {@link keyOf}: a name is gone through once, whatever lengths they have. */
+  /**
+   * One entry of each prefixed pattern, by the hash of the prefix and then by {@link keyOf}. A
+   * lookup hashes a name one character at a time, so it reads the name once, however many lengths
+   * the prefixes have.
+   */
   readonly #prefixes = new ChurnedMap<number, Map<string, AccessControlEntryRecord>>()
-  /** How many entries have a range of addresses, by the length of its prefix. */
+  /** The number of entries whose host is a CIDR range, by the range's prefix length. */
   readonly #rangeLengths = new Map<number, number>()
   #longestPrefix = 0
   #revision = 0
@@ -84,7 +95,7 @@ export class AccessControlList {
     return this.#byId.size
   }
 
-  /** Rises with each change. */
+  /** A counter that rises with each change. */
   get revision(): number {
     return this.#revision
   }
@@ -134,7 +145,9 @@ export class AccessControlList {
     if (this.#prefixes.get(hash)?.size === 0) this.#prefixes.delete(hash)
   }
 
-  /** Keeps {@link #rangeLengths}, and returns the key of the entry's host. */
+  /**
+   * Updates {@link #rangeLengths} for an added or removed entry, and returns the key of its host.
+   */
   #countHost({ host }: AccessControlEntryRecord, by: 1 | -1): string {
     const range = parseAddressRange(host)
     if (range === undefined) return literalKey(host)
@@ -142,7 +155,10 @@ export class AccessControlList {
     return rangeKey(range)
   }
 
-  /** The keys of the hosts that stand for an address: itself, the wildcard, and the ranges around it. */
+  /**
+   * Returns the keys of the hosts that match an address: the address itself, the wildcard, and the
+   * ranges that contain it.
+   */
   #hostKeysOf(host: string): string[] {
     const keys = [literalKey(host), literalKey(WILDCARD)]
     const address = this.#rangeLengths.size === 0 ? undefined : parseIpAddress(host)
@@ -152,14 +168,18 @@ export class AccessControlList {
     return keys
   }
 
-  /** A denial counts before any permission. @returns undefined if the resource is in no list */
+  /**
+   * Returns whether the operation is allowed. A denial overrides any permission.
+   * @returns undefined if no entry, for any user, applies to the resource
+   */
   allows(
     requester: Requester,
     operation: Operation,
     resource: Resource,
     name: string,
   ): boolean | undefined {
-    // A comparison of long names costs most, and a thousand prefixes may fit.
+    // Prefixes are compared last, because comparing long names costs most and a thousand prefixes
+    // may match.
     const fits = (entry: AccessControlEntryRecord | undefined): boolean =>
       entry === undefined || !isPrefix(entry) || begins(name, entry.resourceName)
     const candidates = this.#candidates(RESOURCES[resource], name)
@@ -178,6 +198,9 @@ export class AccessControlList {
     return isAllowed
   }
 
+  /**
+   * Returns the entries that apply to a requester, as one map for each matching principal and host.
+   */
   #listsOf({
     principal,
     host,
@@ -188,7 +211,10 @@ export class AccessControlList {
       .flatMap((holder) => this.#byHolder.get(holder) ?? [])
   }
 
-  /** The resources whose entries may be about a name. Of a prefix only the hash fits for sure. */
+  /**
+   * Returns the patterns that may match a name. A prefixed pattern is found only by its hash, so
+   * the caller must still compare the prefix.
+   */
   #candidates(type: number, name: string): Candidate[] {
     const found: Candidate[] = (name === WILDCARD ? [name] : [name, WILDCARD])
       .map((each) => ({ key: keyOf('literal', type, each) }))
@@ -204,7 +230,9 @@ export class AccessControlList {
   }
 
   /**
-   * Whether a permission for some resource of a type is not denied as a whole. A change in a pause may or may not count.
+   * Returns whether the operation is allowed on at least one resource of a type, that is, whether
+   * some permission is not wholly covered by a denial. A change between two steps may or may not
+   * count.
    *
    * Kafka: server/authorizer/Authorizer.java, authorizeByResourceType
    */
@@ -239,7 +267,7 @@ export class AccessControlList {
 }
 
 const ENTRIES_PER_STEP = 2000
-/** So many characters of a name take as long as an entry. */
+/** The number of characters of a name that take as long to process as one entry. */
 const CHARS_AN_ENTRY = 16
 
 function begins(name: string, prefix: string | undefined): boolean {
@@ -253,6 +281,7 @@ function* entriesIn(
     for (const [key, entries] of own) for (const entry of entries) yield [key, entry]
 }
 
+/** Returns the map key of a resource pattern. */
 function keyOf(pattern: 'literal' | 'prefixed', resourceType: number, name: string): string {
   return textKey(`${pattern} ${resourceType} ${name}`)
 }
@@ -265,12 +294,15 @@ function isPrefix({ patternType }: AccessControlEntryRecord): boolean {
   return patternType === PATTERNS.prefixed
 }
 
-/** Whom an entry is for. Both may have any characters. */
+/**
+ * Returns the map key of a principal and a host. It includes a length, because both may contain any
+ * character.
+ */
 function holderOf(principal: string, hostKey: string): string {
   return textKey(`${hostKey.length} ${hostKey}${principal}`)
 }
 
-/** The key of a host that is no range. It differs from the key of every range. */
+/** Returns the key of a host that is not a range. It differs from the key of every range. */
 function literalKey(host: string): string {
   return `=${host}`
 }
@@ -281,10 +313,16 @@ function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
   else counts.set(key, sum)
 }
 
-/** The first hash is secret, so that no client can choose names whose beginnings all have known hashes. No answer depends on it. */
+/**
+ * Returns the hash of the empty string. It is a secret seed, so that no client can choose names
+ * whose prefixes all have known hashes. No decision depends on its value.
+ */
 const emptyHash = (): number => int32Key(0) >>> 2
 
-/** FNV-1a, cut to the integers that V8 keeps without an object. */
+/**
+ * Adds a character to an FNV-1a hash, which is cut to 30 bits so that V8 stores it without
+ * allocating.
+ */
 function nextHash(hash: number, character: number): number {
   return Math.imul(hash ^ character, 0x0100_0193) & 0x3fff_ffff
 }
@@ -295,6 +333,7 @@ function hashOf(name: string): number {
   return hash
 }
 
+/** Returns whether an entry applies to an operation, directly or by implication. */
 function covers(
   { operation: own, permissionType }: AccessControlEntryRecord,
   asked: Operation,

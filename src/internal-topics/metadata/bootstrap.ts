@@ -9,16 +9,17 @@ import { ELR_FEATURE, featuresAt, METADATA_VERSION_FEATURE } from './releases.ts
 import { encodeMetadataRecord } from './record-version.ts'
 import { BOOTSTRAP_NAME } from './log.ts'
 
-/** The records with which a cluster begins. */
+/** The metadata records with which a new cluster begins, as `bootstrap.checkpoint` holds them. */
 export interface Bootstrap {
-  /** The level of metadata.version among them. */
+  /** The level of metadata.version that the records set. */
   readonly level: number
-  /** As they are in the file. */
+  /** The encoded values of the records. */
   readonly values: readonly Buffer[]
+  /** Whether the records enable eligible leader replicas (KIP-966). */
   readonly hasElr: boolean
 }
 
-/** The records that `kafka-storage format` sets for a release. */
+/** Returns the records that `kafka-storage format` writes for a level of metadata.version. */
 export function bootstrapAt(level: number): Bootstrap {
   const values = featuresAt(level).map(([name, featureLevel]) =>
     encodeMetadataRecord({ type: 'FeatureLevelRecord', value: { name, featureLevel } }, level),
@@ -38,7 +39,7 @@ export function writeBootstrap(
   replaceFile(fs, path, snapshotBytes({ epoch: 0, timestamp: nowMs }, bootstrap.values))
 }
 
-/** The records in `bootstrap.checkpoint`; undefined without the file. */
+/** Reads a log directory's `bootstrap.checkpoint`. Returns undefined if the file does not exist. */
 export function readBootstrap(fs: FileSystem, root: string): Bootstrap | undefined {
   const path = join(root, BOOTSTRAP_NAME)
   if (!fs.exists(path)) return undefined
@@ -61,7 +62,12 @@ export function readBootstrap(fs: FileSystem, root: string): Bootstrap | undefin
 const REMOVE_HINT =
   'remove the file, and the broker writes a new one for the newest metadata.version at startup'
 
-/** @throws CorruptSnapshotError, UnsupportedVersionError for records that do not set metadata.version, or are unknown */
+/**
+ * Builds a {@link Bootstrap} from encoded records.
+ * @param file the path that errors name
+ * @throws CorruptSnapshotError if the records do not set metadata.version
+ * @throws UnsupportedVersionError if a newer Kafka wrote one of them
+ */
 export function bootstrapOf(values: readonly Buffer[], file: string): Bootstrap {
   const features = new Map<string, number>()
   const newerRecords = new NewerRecords()

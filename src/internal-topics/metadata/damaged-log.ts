@@ -10,8 +10,11 @@ import { snapshotsIn } from './snapshot-files.ts'
 import type { MetadataState } from './state.ts'
 
 /**
- * What can be read of a metadata log that is damaged, for those who make a new one: the newest whole snapshot, and every intact batch after it.
- * Records that need a lost one are left out, and so are topics without all their partitions. Undefined without a metadata log.
+ * Salvages the state of a damaged metadata log, for callers that build a new one. It replays the
+ * newest complete snapshot and every intact batch after it. Records that depend on a lost record
+ * are skipped, and topics that lack a partition are dropped.
+ *
+ * Returns undefined if the log directory has no metadata log.
  */
 export function readDamagedMetadata(fs: FileSystem, root: string): MetadataState | undefined {
   const dir = join(root, METADATA_FOLDER)
@@ -49,7 +52,10 @@ function newestWholeSnapshot(
   return undefined
 }
 
-/** @returns whether the file is whole */
+/**
+ * Visits every intact batch of a file, and skips the damage between them.
+ * @returns whether the file has no damage
+ */
 function replayIntact(
   fs: FileSystem,
   path: string,
@@ -58,14 +64,15 @@ function replayIntact(
 ): boolean {
   const size = fs.stat(path)?.size ?? 0
   const first = offsetOfFileName(basename(path)) ?? 0n
-  // No record has less than a byte, and no checksum covers an offset: one beyond that is false.
+  // Damage may leave gaps in the offsets, but only up to a limit. Every record takes at least a
+  // byte, so a higher base offset must be corrupt, which no checksum would show.
   const options = { gapsBelow: first + BigInt(size), budget: searchBudget(size) }
   let isWhole = true
   for (let start: number | undefined = 0; start !== undefined;) {
     const end = walkMetadataFile(fs, path, 0n, visit, { ...options, start })
     if (end.fault !== undefined) {
       isWhole = false
-      // Its end may be what is lost.
+      // An open metadata transaction is ended here, because the lost bytes may hold its end.
       runToCompletion(replay.endTransaction())
     }
     start = end.next?.position

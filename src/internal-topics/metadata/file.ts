@@ -1,3 +1,7 @@
+/**
+ * Reads the batches of one segment or snapshot of the metadata log, and tells a torn end, which a
+ * crash leaves, from damage.
+ */
 import { int64At } from '../../base/bytes/int64.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
@@ -14,44 +18,59 @@ import {
 } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
-/** KRaft makes none above 8 MiB; a size field beyond this is damage, whatever the file's length allows. */
+/**
+ * The size above which a batch counts as damaged, even if the file is long enough. KRaft writes
+ * none above 8 MiB.
+ */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
-/** KafkaRaftClient.MAX_BATCH_SIZE_BYTES */
+/** The size of the largest batch that KRaft writes. Kafka: KafkaRaftClient.MAX_BATCH_SIZE_BYTES */
 export const MAX_METADATA_BATCH_BYTES = 8 * 1024 * 1024
 
-/** Where the valid batches of a file end. */
+/** The place where a walk through a file's valid batches stopped, and the reason. */
 export interface MetadataFileEnd {
   /** The offset after the last valid batch. */
   readonly endOffset: bigint
-  /** The byte position after it. */
+  /** The byte position after the last valid batch. */
   readonly position: number
-  /** Why the bytes that follow are not a batch; undefined if the file ends there. */
+  /**
+   * The reason why the following bytes are not a valid batch, or undefined if the file ends there.
+   */
   readonly fault: KafkatsError | undefined
-  /** An intact batch follows the fault, or may: nothing was torn there, the file is damaged. */
+  /**
+   * Whether an intact batch follows the fault, or the search for one gave up. The fault is then
+   * damage and not a torn end.
+   */
   readonly isDamaged: boolean
   /** The next intact batch after the fault; undefined if none was found. */
   readonly next?: { readonly position: number; readonly offset: bigint } | undefined
 }
 
-/** Whether a snapshot holds everything that is lost where a file is damaged. @param offset at which the snapshot ends */
+/**
+ * Returns whether a snapshot covers all the records that the damage has destroyed.
+ * @param offset the snapshot's end offset, exclusive
+ */
 export function isHeldBySnapshot({ endOffset, next }: MetadataFileEnd, offset: bigint): boolean {
   return endOffset < offset && (next === undefined || next.offset <= offset)
 }
 
 interface WalkOptions {
-  /** Byte position of the first batch. */
+  /** The byte position of the first batch. The default is 0. */
   readonly start?: number
-  /** Offsets below it may be missing; by default none may. */
+  /** The offset below which offsets may be missing. By default none may be missing. */
   readonly gapsBelow?: bigint
-  /** For the search after damage, which calls for one file share. */
+  /**
+   * The limit on the search for an intact batch after damage. Calls for the same file share one
+   * budget.
+   */
   readonly budget?: SearchBudget
 }
 
 /**
- * Walks the batches of a segment or snapshot of `__cluster_metadata`, in bounded memory, as far as they are intact: their
- * checksums are right, and offsets follow each other without a gap. A file that ends in the middle of a batch, or with one that
- * never arrived whole, is the result of a crash; {@link MetadataFileEnd.isDamaged} distinguishes it from other damage.
- * @param visit receives each batch, which is valid until it returns; its errors pass through
+ * Visits the batches of a segment or snapshot of `__cluster_metadata`, in bounded memory, for as
+ * long as their checksums are right and their offsets have no gap. A crash can leave a file that
+ * ends inside a batch, or with an incompletely written one. {@link MetadataFileEnd.isDamaged}
+ * distinguishes that from other damage.
+ * @param visit receives each batch, which is valid only until it returns. Its errors are passed on.
  */
 export function walkMetadataFile(
   fs: FileSystem,
@@ -67,7 +86,10 @@ export function walkMetadataFile(
   return runToCompletion(walkMetadataFileInSteps(fs, path, startOffset, visitAtOnce, options))
 }
 
-/** {@link walkMetadataFile} with the steps of `visit`. A batch is valid until they end. */
+/**
+ * Does the work of {@link walkMetadataFile} in steps. A batch is valid until the steps of its
+ * `visit` end.
+ */
 export function* walkMetadataFileInSteps(
   fs: FileSystem,
   path: string,
@@ -109,7 +131,7 @@ export function* walkMetadataFileInSteps(
   }
 }
 
-/** The next batch, whole and checked; undefined at the end. */
+/** Reads and validates the next batch. Returns undefined if no whole batch is left. */
 function soundBatch(
   scanner: BatchScanner,
   endOffset: bigint,
@@ -123,8 +145,10 @@ function soundBatch(
 }
 
 /**
- * A batch of metadata that continues what came before it.
- * @param whole the batch with all its records, asked for when its header is right
+ * Validates a batch of metadata, which must begin at `expectedOffset`, and returns it with its
+ * records.
+ * @param readWhole returns the batch with all its records. It is called only if the header is
+ * valid.
  * @throws CorruptBatchError
  */
 export function checkedBatch(
@@ -149,7 +173,10 @@ export function checkedBatch(
   return batch
 }
 
-/** Looks for a batch with a right checksum and a later offset anywhere after a position. */
+/**
+ * Decides whether a fault is damage, by searching the rest of the file for a batch with a right
+ * checksum and a later offset.
+ */
 function judged(
   file: OpenFile,
   position: number,
@@ -163,7 +190,8 @@ function judged(
     bounds: { first: endOffset, last: endOffset + BigInt(MAX_OFFSET_DELTA) },
     budget,
   })
-  // With too much damage to find out, there may be one.
+  // If the budget ran out before the end of the file, an intact batch may follow, so the file
+  // counts as damaged.
   const next = found === undefined ? undefined : { position: found, offset: offsetAt(file, found) }
   return { isDamaged: found !== undefined || searchedTo < end, next }
 }

@@ -1,26 +1,39 @@
+/**
+ * The types of the cluster metadata that the broker works with: an immutable image of it, the
+ * changes that lead to the next image, and the store that makes them durable.
+ */
 import { textKey } from '../../base/collections/safe-key.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 
-/** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */
+/**
+ * The epochs of a partition. On a single node the leader, the replicas and the ISR are always that
+ * node.
+ */
 export interface PartitionImage {
-  /** Raised each time the partition gets a leader, so at each writable start. */
+  /**
+   * The leader epoch, which rises whenever the partition gets a leader, and so at each writable
+   * start.
+   */
   readonly leaderEpoch: number
   readonly partitionEpoch: number
 }
 
 export interface TopicImage {
   readonly name: string
-  /** 22 characters of base64url. */
+  /** The topic id, as 22 characters of base64url. */
   readonly topicId: string
-  /** By partition number, without gaps. */
+  /** The partitions, indexed by their numbers, without gaps. */
   readonly partitions: readonly PartitionImage[]
 }
 
-/** Settings that were set, by Kafka's names; settings that were not set are absent. */
+/** The settings that have been set explicitly, by Kafka's names. */
 export type ConfigValues = ReadonlyMap<string, string>
 
-/** The entity of client quotas: names by type (`user`, `client-id`, `ip`); null is the default of its type. */
+/**
+ * The entity to which client quotas apply: a name for each of its types (`user`, `client-id`,
+ * `ip`). A null name stands for the default of that type.
+ */
 export type QuotaEntity = ReadonlyMap<string, string | null>
 
 /** The quotas of one entity, by Kafka's names. */
@@ -37,46 +50,61 @@ export interface ScramCredential {
   readonly iterations: number
 }
 
-/** Resources whose settings are in the metadata. A broker's name is its node id; '' is the cluster's default. */
+/**
+ * A resource whose settings are in the metadata. A broker's name is its node id, or '' for the
+ * cluster's default.
+ */
 export interface ConfiguredResource {
   readonly type: 'topic' | 'broker' | 'client-metrics' | 'group'
   readonly name: string
 }
 
-/** Topics, settings and features of the cluster at one moment. Never changed in place: each change makes a new one. */
+/**
+ * The topics, settings and features of the cluster at one moment. An image is immutable, and each
+ * change makes a new one.
+ */
 export interface MetadataImage {
   readonly clusterId: string
   readonly nodeId: number
   readonly topics: ReadonlyMap<string, TopicImage>
   readonly topicsById: ReadonlyMap<string, TopicImage>
-  /** The same object until a topic comes, goes or gets partitions. To keep it does not keep the topics. */
+  /**
+   * A token that stays the same object until a topic is created, is deleted or gets more
+   * partitions. A cache can hold it without keeping the topics in memory.
+   */
   readonly topicsRevision: object
-  /** The same object until a topic is created. */
+  /** A token that stays the same object until a topic is created. */
   readonly creationRevision: object
   readonly topicConfigs: ReadonlyMap<string, ConfigValues>
-  /** Dynamic settings of the broker: the cluster's default, with the node's own before it. */
+  /** The broker's dynamic settings: {@link clusterConfigs}, overridden by {@link nodeConfigs}. */
   readonly brokerConfigs: ConfigValues
-  /** Of {@link brokerConfigs} the cluster's default alone. */
+  /** The dynamic settings that are the default for all brokers. */
   readonly clusterConfigs: ConfigValues
-  /** Of {@link brokerConfigs} the node's own alone. */
+  /** The dynamic settings that are set for this node. */
   readonly nodeConfigs: ConfigValues
-  /** By the name of the subscription. */
+  /** The settings of client metrics subscriptions, by subscription name. */
   readonly clientMetricsConfigs: ReadonlyMap<string, ConfigValues>
-  /** By the group's id. */
+  /** The settings of groups, by group id. */
   readonly groupConfigs: ReadonlyMap<string, ConfigValues>
-  /** By {@link quotaKey} of their entities. */
+  /** The client quotas, by the {@link quotaKey} of their entities. */
   readonly clientQuotas: ReadonlyMap<string, ClientQuota>
-  /** By user, then by Kafka's number of the mechanism. */
+  /** The SCRAM credentials, by user and then by Kafka's code for the mechanism. */
   readonly scramCredentials: ReadonlyMap<string, ReadonlyMap<number, ScramCredential>>
-  /** The epochs of the registrations of other brokers, by their ids: they have been here once, and hold no replica. */
+  /**
+   * The broker epochs of other registered brokers, by node id. They once belonged to the cluster,
+   * and hold no replica.
+   */
   readonly otherBrokers: ReadonlyMap<number, bigint>
-  /** Finalized features, such as `metadata.version`. */
+  /** The levels of the finalized features, such as `metadata.version`. */
   readonly features: ReadonlyMap<string, number>
-  /** The first producer id that was not handed out in a block yet. */
+  /** The first producer id that has not been handed out in a block yet. */
   readonly nextProducerId: bigint
 }
 
-/** A change of the metadata. All of one call become durable together, before anybody sees them. */
+/**
+ * A change of the metadata. All changes of one call become durable together, before they are
+ * visible.
+ */
 export type MetadataChange =
   | {
       readonly kind: 'create-topic'
@@ -84,79 +112,93 @@ export type MetadataChange =
       readonly topicId: string
       readonly partitionCount: number
       readonly configs: ConfigValues
-      /** 1 unless given. A single node ignores it, and the assignments too. */
+      /** The replication factor, 1 by default. A single node ignores it, and `assignments` too. */
       readonly replicationFactor?: number
       /** The replicas of each partition, if the controller is not to choose them. */
       readonly assignments?: readonly (readonly number[])[] | undefined
     }
   | { readonly kind: 'delete-topic'; readonly topicId: string }
-  /** `partitionCount` is the new total. */
+  /** Adds partitions to a topic. `partitionCount` is the new total. */
   | {
       readonly kind: 'create-partitions'
       readonly topicId: string
       readonly partitionCount: number
     }
-  /** Gives a partition whose log comes from elsewhere an epoch above those in it. */
+  /**
+   * Raises the leader epoch of a partition whose log was copied from elsewhere above the epochs in
+   * that log.
+   */
   | {
       readonly kind: 'begin-epoch'
       readonly topicId: string
       readonly partition: number
       readonly leaderEpoch: number
     }
-  /** A value of undefined removes the setting. */
+  /** Changes settings. A value of undefined removes the setting. */
   | {
       readonly kind: 'configure'
       readonly resource: ConfiguredResource
       readonly values: ReadonlyMap<string, string | undefined>
     }
-  /** A value of undefined removes the quota. */
+  /** Changes quotas. A value of undefined removes the quota. */
   | {
       readonly kind: 'set-client-quotas'
       readonly entity: QuotaEntity
       readonly values: ReadonlyMap<string, number | undefined>
     }
-  /** Without a credential the user's for this mechanism is removed. */
+  /** Sets a user's credential for a mechanism, or removes it if `credential` is undefined. */
   | {
       readonly kind: 'set-scram-credential'
       readonly user: string
       readonly mechanism: number
       readonly credential: ScramCredential | undefined
     }
-  /** ACLs are not in the image: the caller also applies these two to its `AccessControlList`. */
+  /**
+   * The image holds no ACLs, so the caller also applies `add-acl` and `remove-acl` to its
+   * `AccessControlList`.
+   */
   | { readonly kind: 'add-acl'; readonly entry: AccessControlEntryRecord }
   | { readonly kind: 'remove-acl'; readonly id: string }
   /** Removes the registration of another broker. */
   | { readonly kind: 'unregister-broker'; readonly brokerId: number; readonly brokerEpoch: bigint }
-  /** Level 0 removes the feature. */
+  /** Sets a feature's level. Level 0 removes the feature. */
   | { readonly kind: 'set-feature'; readonly name: string; readonly level: number }
   | { readonly kind: 'reserve-producer-ids'; readonly nextProducerId: bigint }
 
 export type NewTopic = Extract<MetadataChange, { readonly kind: 'create-topic' }>
 
-/** Keeps the metadata. */
+/** Holds the current image of the metadata, and applies changes to it durably. */
 export interface MetadataStore {
   readonly image: MetadataImage
-  /** Of the last record; undefined for metadata that is not in a log. */
+  /**
+   * The offset of the metadata log's last record. Undefined if the metadata is not kept in a log.
+   */
   readonly lastOffset?: bigint
-  /** Of the metadata log's leader, which is this node. */
+  /** The epoch of the metadata log's leader, which is this node. */
   readonly leaderEpoch?: number
-  /** Of this node as a voter, if the log names the voters. */
+  /** The directory id of this node as a voter, if the log names the voters. */
   readonly voterDirectoryId?: string | undefined
-  /** Of the node's registration, if it is registered. */
+  /** The epoch of this node's registration, if it is registered. */
   readonly brokerEpoch?: bigint
-  /** Waits for the disk itself. Throws if it cannot be made durable, or a {@link change} is under way; then nothing has changed. */
+  /**
+   * Applies changes, blocks until they are durable, and returns the new image. It throws, and
+   * changes nothing, if they cannot be made durable or a {@link change} is under way.
+   */
   apply(changes: readonly MetadataChange[]): MetadataImage
   /**
-   * {@link apply} in short steps, for which other threads wait for the disk. The steps must be done to their end.
-   * @param decide called when earlier changes have ended; the image stays as it is from then until the last step
-   * @param isUrgent it passes those that wait: producers and consumers need it, and it is rare
-   * @returns whether `decide` wanted a change
+   * Does the work of {@link apply} in short steps, while other threads wait for the disk. The
+   * caller must run the steps to their end.
+   * @param decide returns the changes. It is called once earlier changes have ended, and the image
+   * stays the same from then until the last step.
+   * @param isUrgent lets this change overtake those that wait. It is for rare changes that
+   * producers and consumers need.
+   * @returns whether `decide` returned any change
    */
   change(decide: () => readonly MetadataChange[], isUrgent?: boolean): Steps<boolean>
   close(): void
 }
 
-/** The same text for the same entity, whatever the order of its types. */
+/** Returns a map key for an entity, which does not depend on the order of its types. */
 export function quotaKey(entity: QuotaEntity): string {
   return textKey(JSON.stringify([...entity].sort(([a], [b]) => (a < b ? -1 : 1))))
 }

@@ -15,14 +15,15 @@ import { ProtocolWriter } from '../../protocol/writer.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 
 /**
- * Control records of the metadata log and its snapshots: key int16 version 0, int16 type; the value is the message of
- * that type in version 0, which every Kafka up to 4.1 writes.
+ * The types of the control records in the metadata log and its snapshots. The key is an int16
+ * version 0 and an int16 type. The value is the type's message in version 0, which every Kafka up
+ * to 4.1 writes.
  *
- *   2 LEADER_CHANGE     first record of each epoch
- *   3 SNAPSHOT_HEADER   first of a snapshot
- *   4 SNAPSHOT_FOOTER   last of a snapshot
- *   5 KRAFT_VERSION     1: the log names the voters
- *   6 KRAFT_VOTERS
+ *    2 LEADER_CHANGE     the first record of each epoch
+ *    3 SNAPSHOT_HEADER   the first record of a snapshot
+ *    4 SNAPSHOT_FOOTER   the last record of a snapshot
+ *    5 KRAFT_VERSION     with version 1, the log names the voters
+ *    6 KRAFT_VOTERS      the voters
  *
  * Kafka: common/record/ControlRecordUtils.java, ControlRecordType.java
  */
@@ -35,16 +36,22 @@ const TYPE = {
 } as const
 const MESSAGE_VERSION = 0
 
-/** What control records state about the quorum. */
+/** The facts about the quorum that a control record can carry. */
 export interface KraftControl {
   readonly kraftVersion?: number
-  /** Ids. */
+  /** The node ids of the voters. */
   readonly voters?: readonly number[]
-  /** The value of a KRAFT_VOTERS record, which also has their directories and addresses. */
+  /**
+   * The encoded value of a KRAFT_VOTERS record, which also has the voters' directories and
+   * addresses.
+   */
   readonly votersValue?: Buffer
 }
 
-/** What a control record states about the quorum; the others are there for readers of the log itself. */
+/**
+ * Reads the facts about the quorum from a control record. Returns an empty object for a type that
+ * has none, such as a snapshot's header.
+ */
 export function readKraftControl(record: LogRecord, place: Place): KraftControl {
   const { value } = record
   if (value === null) return {}
@@ -84,11 +91,11 @@ function beginsWith(batch: Batch, type: 'SNAPSHOT_HEADER' | 'SNAPSHOT_FOOTER'): 
   return record !== undefined && readControlRecordType(record.key, batch.place) === type
 }
 
-/** The place of a batch of metadata. */
+/** The header fields of a metadata batch that is to be written. */
 export interface BatchPlace {
   readonly baseOffset: bigint
   readonly epoch: number
-  /** Milliseconds since 1970, of all its records. */
+  /** The timestamp of all its records, in milliseconds since 1970. */
   readonly timestamp: bigint
 }
 
@@ -104,7 +111,7 @@ function controlBatch(
   return batchOf(place, keyed, true)
 }
 
-/** A batch of metadata records, as KRaft's accumulator makes it. */
+/** Encodes a batch of metadata records, as KRaft's accumulator does. */
 export function metadataBatch(place: BatchPlace, values: readonly Buffer[]): Buffer {
   return batchOf(
     place,
@@ -125,7 +132,7 @@ function batchOf(
   return batch
 }
 
-/** The batch with which the only voter begins its epoch. */
+/** Encodes the batch with which the only voter of a quorum begins its epoch. */
 export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
   const voters = [{ voterId: leaderId, voterDirectoryId: ZERO_UUID }]
   const message: LeaderChangeMessage = { version: 0, leaderId, voters, grantingVoters: voters }
@@ -134,7 +141,7 @@ export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
   return controlBatch(place, [[TYPE.leaderChange, Buffer.from(writer.view())]])
 }
 
-/** The batch that makes one node the whole dynamic quorum. */
+/** Encodes the batch that makes one node the only voter of a dynamic quorum. */
 export function onlyVoterBatch(
   place: BatchPlace,
   voter: Omit<Voter, 'kRaftVersionFeature'>,
@@ -149,16 +156,17 @@ export function onlyVoterBatch(
   return controlBatch(place, [[TYPE.voters, Buffer.from(writer.view())]])
 }
 
-/** What the first batch of a snapshot says. */
+/** The contents of a snapshot's first batch. */
 export interface SnapshotStart {
-  /** Of the last record that the snapshot stands for; 0 by default. */
+  /** The timestamp of the last record that the snapshot covers. The default is 0. */
   readonly lastTimestamp?: bigint
-  /** With kraft.version 1 or above, the snapshot names the voters. */
+  /** The KRaft version and the voters, which a snapshot names from kraft.version 1 on. */
   readonly quorum?: Required<Pick<KraftControl, 'kraftVersion' | 'votersValue'>> | undefined
 }
 
 /**
- * The batches of a snapshot: header, a batch for each group of records, footer.
+ * Encodes the batches of a snapshot: the header, one batch for each group of records, and the
+ * footer.
  *
  * Kafka: snapshot/RecordsSnapshotWriter.java
  */
@@ -189,7 +197,7 @@ export function* snapshotBatches(
   yield controlBatch({ ...place, baseOffset }, [[TYPE.snapshotFooter, footer]])
 }
 
-/** The bytes of a snapshot with few records. */
+/** Encodes a whole snapshot whose records fit into one batch. */
 export function snapshotBytes(
   place: Omit<BatchPlace, 'baseOffset'>,
   values: readonly Buffer[],

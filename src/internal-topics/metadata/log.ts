@@ -1,3 +1,8 @@
+/**
+ * Reads the KRaft metadata log, `__cluster_metadata-0`, from disk: it replays the newest snapshot
+ * and the segments after it into a `MetadataState`. Nothing here writes. Damage is an error, while
+ * a torn end, which a crash leaves, is ignored.
+ */
 import { join } from 'node:path'
 import { CorruptBatchError, CorruptSnapshotError } from '../../base/errors.ts'
 import type { Advice } from '../../base/hint-parts.ts'
@@ -20,7 +25,7 @@ import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-s
 import { type SnapshotFile, snapshotsIn } from './snapshot-files.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** The directory of the metadata log in a log directory. */
+/** The name of the metadata log's directory inside a log directory. */
 export const METADATA_FOLDER = '__cluster_metadata-0'
 /** Formatting for KRaft writes this file into each log directory. */
 export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
@@ -29,16 +34,19 @@ export const METADATA_TOPIC = '__cluster_metadata'
 /** Every cluster's `__cluster_metadata` has this id. Kafka: common/Uuid.METADATA_TOPIC_ID */
 export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
-/** The first batch of a log has 91 bytes and is made durable before the second is written. */
+/**
+ * The largest first segment without a valid batch that still counts as the torn start of a new log.
+ * A log's first batch has 91 bytes, and is made durable before the second is written.
+ */
 const MAX_PER_TORN_START = 1024
 const HINT =
   'restore the directory from a backup, or make a new log directory of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
 
 /**
- * What to do about damage before the newest snapshot of the metadata.
+ * Returns the advice for damage that lies before the end of the newest snapshot.
  *
- * @param dir the directory of the log
- * @param offset at which the snapshot ends
+ * @param dir the directory of the metadata log
+ * @param offset the snapshot's end offset
  */
 export function snapshotHint(dir: string, offset: bigint): Advice {
   return advice`the snapshot at offset ${String(offset)} covers the damaged part: run ${kafkats('recover', { dirs: [dir], flags: ['--salvage', 'DIR'] })}, and put the copy in place of the directory`
@@ -47,40 +55,46 @@ export function snapshotHint(dir: string, offset: bigint): Advice {
 /** The contents of a metadata log, read without changing anything. */
 export interface MetadataLog {
   readonly dir: string
-  /** Complete transactions only. */
+  /** The replayed state, which includes only complete metadata transactions. */
   readonly state: MetadataState
   /** The offset after the last valid record, torn batches left out; 0 if nothing was ever written. */
   readonly endOffset: bigint
   /** The epoch of the last batch, 0 if there is none. */
   readonly lastEpoch: number
-  /** A transaction of metadata records has begun, and the log ends before its end. */
+  /** Whether the log ends inside a transaction of metadata records. */
   readonly hasOpenTransaction: boolean
-  /** Ids, from the log or `quorum-state`; empty if neither has them. */
+  /**
+   * The node ids of the voters, from the log or else from `quorum-state`. Empty if neither has
+   * them.
+   */
   readonly voters: readonly number[]
   readonly quorumState: QuorumState | undefined
-  /** The snapshot that the state began with. */
+  /** The end offset of the snapshot with which the replay began, or undefined if there was none. */
   readonly snapshotOffset: bigint | undefined
-  /** What a snapshot of the state would begin with. */
+  /** The contents of the first batch, if a snapshot of this state were written. */
   readonly snapshotStart: SnapshotStart
-  /** Records of the snapshot at offset 0, with which Kafka 4.4 formats a directory; a first controller writes them. */
+  /**
+   * The records of the snapshot at offset 0, with which Kafka 4.4 formats a directory. They are not
+   * in `state`, because the first controller still has to write them to the log.
+   */
   readonly bootstrapValues: readonly Buffer[]
-  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  /** The records that a newer Kafka wrote. The state lacks their unknown parts. */
   readonly newerRecords: NewerRecords
 }
 
 interface ReadOptions {
-  /** Do without a `quorum-state` that cannot be read: only a writer needs its epoch. */
+  /** Whether to ignore a `quorum-state` that cannot be read. Only a writer needs its epoch. */
   readonly withoutQuorumState?: boolean
-  /** The base offset of a segment: it and later ones are left out. */
+  /** The base offset of the first segment to leave out. All later segments are left out too. */
   readonly before?: bigint
-  /** The name of the log's directory, for a copy that was renamed. */
+  /** The name of the metadata log's directory, for a copy that was renamed. */
   readonly folder?: string
 }
 
 /**
- * Reads the newest snapshot and the log after it; undefined if there is no metadata log. Changes nothing. A torn end
- * is left out.
- * @throws KafkatsError with file, position and what to do for anything that is damaged
+ * Reads the newest snapshot and the log after it, without a torn end. Returns undefined if the log
+ * directory has no metadata log.
+ * @throws KafkatsError for any damage, with the file, the position and a hint
  */
 export function readMetadataLog(
   fs: FileSystem,
@@ -90,7 +104,7 @@ export function readMetadataLog(
   return runToCompletion(readMetadataLogInSteps(fs, root, options))
 }
 
-/** {@link readMetadataLog} in short steps. */
+/** Does the work of {@link readMetadataLog} in short steps. */
 export function* readMetadataLogInSteps(
   fs: FileSystem,
   root: string,
@@ -129,8 +143,9 @@ export function* readMetadataLogInSteps(
 }
 
 /**
- * What one snapshot holds, whatever its name. The records with which a directory is formatted count too.
- * @throws KafkatsError if it is damaged
+ * Reads a single snapshot file, whatever its name. Unlike {@link readSnapshot}, it also replays the
+ * bootstrap records with which a directory is formatted.
+ * @throws KafkatsError if the snapshot is damaged
  */
 export function readLoneSnapshot(
   fs: FileSystem,
@@ -144,7 +159,9 @@ export function readLoneSnapshot(
 }
 
 /**
- * What the first segments of a log hold, without any snapshot beside them. A torn end is left out.
+ * Replays the first segments of a log from offset 0, and ignores any snapshot beside them. A torn
+ * end is left out.
+ * @param segments their base offsets
  * @throws KafkatsError if they are damaged
  */
 export function readFirstSegments(
@@ -168,7 +185,7 @@ function snapshotStartOf({
   return { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined }
 }
 
-/** Completes what the files say with what a replay has gathered. */
+/** Builds a {@link MetadataLog} from a finished replay and the facts about its files. */
 export function logOf(
   replay: MetadataReplay,
   files: Pick<
@@ -188,8 +205,9 @@ export function logOf(
 }
 
 /**
- * Brings the state of a log that was read to where the log ends now. A transaction that was open must have been aborted since.
- * @throws KafkatsError as {@link readMetadataLog}
+ * Replays the records that were appended since the log was read, into the log's own `state`. If the
+ * log ended in an open transaction, that must have been aborted since.
+ * @throws KafkatsError as {@link readMetadataLog} does
  */
 export function* replayAppended(
   fs: FileSystem,
@@ -204,7 +222,10 @@ export function* replayAppended(
   )
 }
 
-/** The image of a log's contents. Throws CorruptBatchError if a topic lacks one of its partitions. */
+/**
+ * Returns the image of a log's state. Throws CorruptBatchError if a topic lacks one of its
+ * partitions.
+ */
 export function imageOfLog(log: MetadataLog, clusterId: string, nodeId: number): MetadataImage {
   try {
     return log.state.image(clusterId, nodeId)
@@ -217,7 +238,10 @@ export function imageOfLog(log: MetadataLog, clusterId: string, nodeId: number):
   }
 }
 
-/** A log without a valid batch is a new one's, or lost: then this throws. */
+/**
+ * Checks that a log without a valid batch is new. Throws if its size or its epoch shows that it had
+ * records, which are then lost.
+ */
 function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undefined): void {
   const file = join(dir, logFileName(0n))
   const epoch = quorumState?.leaderEpoch ?? 0
@@ -229,7 +253,11 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
   )
 }
 
-/** @returns the metadata records of the snapshot at offset 0, which are not replayed */
+/**
+ * Replays a snapshot. The metadata records of a snapshot at offset 0 are bootstrap records, which
+ * are returned and not replayed.
+ * @returns the bootstrap records, or an empty array for any other snapshot
+ */
 export function* readSnapshot(
   fs: FileSystem,
   { file: path, offset, epoch }: SnapshotFile,
@@ -244,7 +272,10 @@ export function* readSnapshot(
   return values
 }
 
-/** Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged. */
+/**
+ * Visits the batches of a snapshot. A snapshot gets its name only when it is complete, so any
+ * invalid batch or a missing footer is damage, and throws.
+ */
 function* walkSnapshot(
   fs: FileSystem,
   path: string,
@@ -267,7 +298,11 @@ function* walkSnapshot(
   }
 }
 
-/** @returns the offset after the last valid record */
+/**
+ * Replays the records of the segments from the offset `from` on, which is usually the snapshot's
+ * end.
+ * @returns the offset after the last valid record
+ */
 function* readSegments(
   fs: FileSystem,
   dir: string,
@@ -279,7 +314,7 @@ function* readSegments(
   let expected = segments[0]
   for (const [i, base] of segments.entries()) {
     const path = join(dir, logFileName(base))
-    // What came before the snapshot is not needed.
+    // A gap between segments is allowed below `from`, because those records are not needed.
     if (base !== expected && (expected === undefined || base < expected || base > from)) {
       throw new CorruptBatchError(
         `a segment of the metadata log begins at offset ${base}, but the previous one ends at ${expected}`,
@@ -298,7 +333,7 @@ function* readSegments(
     try {
       end = yield* walkMetadataFileInSteps(fs, path, base, visit, { gapsBelow: from })
     } catch (error) {
-      // A broker at work removes old segments.
+      // A running broker may have deleted a segment that lies wholly below `from`.
       if (osErrorCode(error) === 'ENOENT' && (segments[i + 1] ?? from + 1n) <= from) continue
       throw error
     }

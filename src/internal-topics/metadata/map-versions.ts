@@ -1,23 +1,35 @@
-/** Smaller maps are rebuilt each time, and so are those in which more values have changed. */
+/**
+ * The threshold for sharing a table. A map with at most this many entries is rebuilt for each
+ * version, and so is one in which more values than this have changed.
+ */
 const MANY_ENTRIES = 1000
 
-/** Whoever makes it sets each key once. It never changes after that. */
+/**
+ * One version of a map. Its creator must set every key exactly once, and it never changes
+ * afterwards.
+ */
 export type MapVersion<Value> = ReadonlyMap<string, Value> & {
   set(key: string, value: Value): unknown
 }
 
 /**
- * Makes the maps of one image after the other. Those with the same keys share a table: most changes of a cluster concern a few
- * topics, and a new table for all topics each time keeps the collector busy.
+ * Creates the successive versions of a map of topics, one for each metadata image. Versions with
+ * the same keys share a base table and store only the values that differ from it. Most changes of a
+ * cluster concern a few topics, and a new table of all topics each time would keep the garbage
+ * collector busy.
  */
 export class MapVersions<Value extends object> {
   #base = new Map<string, Value>()
   #changed = new Map<string, Value>()
   #revision: object | undefined
 
-  /** @param revision the same as before only if the keys, of which there are `size`, are the same */
+  /**
+   * Returns the next version, for the caller to fill.
+   * @param revision a token that may be the same object as last time only if the keys are the same
+   * @param size the number of keys
+   */
   next(revision: object, size: number): MapVersion<Value> {
-    // The base is incomplete if its maker has given up.
+    // The size is compared because the base is incomplete if its creator stopped filling it.
     const isAlike = revision === this.#revision && this.#base.size === size
     const shares = isAlike && size > MANY_ENTRIES && this.#changed.size <= MANY_ENTRIES
     this.#revision = revision
@@ -28,6 +40,9 @@ export class MapVersions<Value extends object> {
   }
 }
 
+/**
+ * A view of a shared base map in which some values are replaced. Its keys are those of the base.
+ */
 class PatchedMap<Value extends object> implements ReadonlyMap<string, Value> {
   readonly #base: ReadonlyMap<string, Value>
   readonly #changed: Map<string, Value>

@@ -1,7 +1,10 @@
 import { KafkatsError, type Place, UnsupportedReleaseError } from '../../base/errors.ts'
 import type { NewerMetadataRecord } from '../../protocol/metadata-record.ts'
 
-/** An intact record of a newer Kafka cannot be applied, so the metadata is not known. It is no damage. */
+/**
+ * Thrown if an intact record that a newer Kafka wrote cannot be applied. The metadata is then
+ * unknown, but it is not damaged.
+ */
 export class NewerMetadataError extends KafkatsError {
   override readonly name = 'KafkatsError'
 
@@ -36,7 +39,10 @@ export class NewerRecords {
     return [...this.#found.values()].some(({ first }) => first.name === undefined)
   }
 
-  /** "2 of the unknown type 30, 1 RegisterBrokerRecord of version 5 (known: up to 4)". */
+  /**
+   * Describes the counts, such as "2 of the unknown type 30, 1 RegisterBrokerRecord of version 5
+   * (known: up to 4)".
+   */
   toString(): string {
     return Array.from(this.#found.values(), ({ first, count }) =>
       first.name === undefined
@@ -45,7 +51,7 @@ export class NewerRecords {
     ).join(', ')
   }
 
-  /** @throws UnsupportedReleaseError unless there are none */
+  /** @throws UnsupportedReleaseError if any such record was counted */
   ensureNone(dir: string): void {
     const [found] = this.#found.values()
     if (found === undefined) return

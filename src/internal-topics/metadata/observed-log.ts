@@ -8,15 +8,16 @@ import type { NewerRecords } from './newer-records.ts'
 import { MetadataReplay } from './replay.ts'
 import type { MetadataState } from './state.ts'
 
-/** Where a log ends: the offset after its last record, and the epoch of that record. */
+/** The end of a log: the offset after its last record, and the epoch of that record. */
 export interface LogEnd {
   readonly offset: bigint
   readonly epoch: number
 }
 
 /**
- * The metadata log of a quorum in memory, as far as one who follows it needs it: the state up to the high watermark, and the
- * batches after it, which the controllers may still take back.
+ * The metadata log as a KRaft observer keeps it in memory while it fetches from the controllers. It
+ * holds the state up to the high watermark, and the batches after it, which the controllers may
+ * still truncate.
  *
  * Kafka: raft/KafkaRaftClient.java, image/loader/MetadataLoader.java
  */
@@ -25,12 +26,15 @@ export class ObservedLog {
   #committed: LogEnd = { offset: 0n, epoch: 0 }
   #uncommitted: Batch[] = []
 
-  /** Of all committed records. Replayed into: read it before the next call. */
+  /**
+   * The state of all committed records. Later appends change this object, so read it before the
+   * next call.
+   */
   get state(): MetadataState {
     return this.#replay.state
   }
 
-  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  /** The records that a newer Kafka wrote. The state lacks their unknown parts. */
   get newerRecords(): NewerRecords {
     return this.#replay.newerRecords
   }
@@ -39,15 +43,16 @@ export class ObservedLog {
     return this.#committed
   }
 
-  /** Where the next records are expected. */
+  /** The end of all batches, committed or not, which is where the next fetch begins. */
   get end(): LogEnd {
     const last = this.#uncommitted.at(-1)
     return last === undefined ? this.#committed : endOf(last)
   }
 
   /**
-   * Adds what follows {@link end}, and replays what is below the high watermark. Between its steps the state may have a part of a change.
-   * @param records whole batches; an incomplete last one is left out
+   * Appends the batches that follow {@link end}, and replays those below the high watermark.
+   * Between two steps the state may hold only a part of a change.
+   * @param records the fetched batches. An incomplete last one is ignored.
    * @throws CorruptBatchError
    */
   *appendInSteps(records: Buffer, highWatermark: bigint): Steps<void> {
@@ -64,9 +69,10 @@ export class ObservedLog {
   }
 
   /**
-   * Drops what the leader does not have.
-   * @param diverging the greatest epoch up to our last one that the leader knows, and where it ends there
-   * @returns false if committed records would have to go; then nothing has changed
+   * Drops the uncommitted batches that the leader does not have.
+   * @param diverging the leader's highest epoch that is not above this log's last one, and its end
+   * offset on the leader
+   * @returns false, with nothing changed, if committed records would have to be dropped
    */
   truncate(diverging: LogEnd): boolean {
     const isShared = (end: LogEnd): boolean =>
@@ -78,8 +84,8 @@ export class ObservedLog {
   }
 
   /**
-   * Begins again with a snapshot. Nothing changes before its last step.
-   * @param end of the log that the snapshot stands for
+   * Replaces the whole log with a snapshot. Nothing changes before the last step.
+   * @param end the end of the log that the snapshot covers
    * @throws CorruptBatchError, CorruptSnapshotError; then nothing has changed
    */
   *restartInSteps(snapshot: Buffer, end: LogEnd): Steps<void> {

@@ -1,11 +1,11 @@
 import type { PartitionState } from './partition-state.ts'
 
 /**
- * One line of a log for what the controller has changed in a partition, such as
+ * Describes the controller's change of a partition as one line for the broker's log output, such as
  * `orders-0: leader 1 -> 2 (epoch 1), ISR [1,2,3] -> [2,3]`.
  *
- * @param before undefined for a partition that is new
- * @returns undefined if leader, ISR and replicas are the same as before
+ * @param before the previous state, or undefined for a new partition
+ * @returns undefined if the leader, the ISR and the replicas are unchanged
  */
 export function partitionChangeText(
   name: string,

@@ -2,17 +2,20 @@ import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 import type { PartitionRecord } from '../../protocol/messages/partition-record.ts'
 
-/** A partition with everything that controllers decide about it. Kafka: metadata/PartitionRegistration.java */
+/** A partition's state as the controllers record it. Kafka: metadata/PartitionRegistration.java */
 export interface PartitionState {
   readonly replicas: readonly number[]
-  /** The ids of the replicas' data directories, in the order of {@link replicas}. */
+  /** The ids of the replicas' log directories, in the order of {@link replicas}. */
   readonly directories: readonly string[]
   readonly isr: readonly number[]
   readonly removingReplicas: readonly number[]
   readonly addingReplicas: readonly number[]
-  /** −1 for none. */
+  /** The leader's node id, or −1 if there is none. */
   readonly leader: number
-  /** 0 recovered, 1 recovering from an unclean election. */
+  /**
+   * The leader's recovery state: 0 if it has recovered, 1 while it recovers from an unclean
+   * election.
+   */
   readonly leaderRecoveryState: number
   readonly leaderEpoch: number
   readonly partitionEpoch: number
@@ -20,15 +23,22 @@ export interface PartitionState {
   readonly lastKnownElr: readonly number[]
 }
 
+/** The value in a PartitionChangeRecord that leaves the leader unchanged. */
 const NO_LEADER_CHANGE = -2
 const NO_RECOVERY_CHANGE = -1
-/** Of a replica whose directory nobody has recorded yet. Kafka: common/DirectoryId.java */
+/**
+ * The directory id of a replica whose directory has not been recorded yet. Kafka:
+ * common/DirectoryId.java
+ */
 const MIGRATING = ZERO_UUID
 
 const MAX_SHARED_LISTS = 10_000
 const NOTHING: readonly never[] = []
 
-/** Partitions share equal lists: each has seven, and a cluster few different ones. */
+/**
+ * Returns a function that interns lists, so that partitions share equal ones. Each partition has
+ * seven lists, but a cluster has few different ones.
+ */
 function sharing<Item extends number | string>(): (list: readonly Item[]) => readonly Item[] {
   const lists = new Map<string, readonly Item[]>()
   return (list) => {
@@ -37,7 +47,7 @@ function sharing<Item extends number | string>(): (list: readonly Item[]) => rea
     let shared = lists.get(key)
     if (shared === undefined) {
       if (lists.size >= MAX_SHARED_LISTS) lists.clear()
-      // A copy has no room to grow.
+      // The list is copied, because a copy has no spare capacity.
       lists.set(key, (shared = list.slice()))
     }
     return shared
@@ -63,7 +73,10 @@ export function partitionOf(record: PartitionRecord): PartitionState {
   }
 }
 
-/** A partition after a change of it: an epoch for every change, a leader's epoch if a leader is named. */
+/**
+ * Applies a PartitionChangeRecord. Every change raises the partition epoch, and one that names a
+ * leader also raises the leader epoch.
+ */
 export function mergePartition(
   before: PartitionState,
   record: PartitionChangeRecord,
@@ -92,7 +105,10 @@ export function mergePartition(
   }
 }
 
-/** Throws unless each replica has a directory, or none has one. */
+/**
+ * Returns one directory id for each replica. Throws unless the record names a directory for every
+ * replica or for none.
+ */
 function directoriesOf(
   replicas: readonly number[],
   directories: readonly string[],
@@ -102,7 +118,7 @@ function directoriesOf(
   throw new Error(`${replicas.length} replicas have ${directories.length} directories`)
 }
 
-/** A partition after ClearElrRecord, which counts as a change only if there was something to clear. */
+/** Applies a ClearElrRecord. The partition epoch rises only if there was something to clear. */
 export function withoutElr(partition: PartitionState): PartitionState {
   const { eligibleLeaderReplicas, lastKnownElr, partitionEpoch } = partition
   if (eligibleLeaderReplicas.length + lastKnownElr.length === 0) return partition
@@ -114,7 +130,11 @@ export function withoutElr(partition: PartitionState): PartitionState {
   }
 }
 
-/** With eligible leader replicas (KIP-966), the ISR becomes empty when its last member stops. */
+/**
+ * Returns the replicas that were last in sync: the ISR, or else the eligible leader replicas, or
+ * else the last known ones. With eligible leader replicas (KIP-966), the ISR becomes empty when its
+ * last member stops. Returns undefined if all three are empty.
+ */
 export function lastInSync(state: PartitionState): readonly number[] | undefined {
   return [state.isr, state.eligibleLeaderReplicas, state.lastKnownElr].find(
     ({ length }) => length > 0,

@@ -8,10 +8,11 @@ import { MetadataReplay } from './replay.ts'
 import type { SnapshotFile } from './snapshot-files.ts'
 
 /**
- * Reads a metadata log from any of its snapshots on, and takes each later batch from a copy in which it is intact. The result ends at
- * `endOffset`, or before the first batch that no copy has.
+ * Reads the metadata from several copies of the metadata log, each of which may be damaged. It
+ * begins with the given snapshot, or at offset 0, and takes each later batch from a copy in which
+ * that batch is intact. The result ends at `endOffset`, or before the first batch that no copy has.
  *
- * @param dirs of copies with the same history
+ * @param dirs the directories of the copies, which must have the same history
  * @throws KafkatsError if the snapshot is damaged, or if a record cannot be replayed
  */
 export function readPiecedLog(
@@ -28,6 +29,7 @@ export function readPiecedLog(
     replay.add(batch)
     next = batch.lastOffset + 1n
   }
+  // The copies are read again and again, until a round through all of them adds no batch.
   for (let reached = -1n; reached < next;) {
     reached = next
     for (const dir of dirs) {
