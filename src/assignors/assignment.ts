@@ -1,6 +1,7 @@
 /**
- * Partitions by topic. On a broker a topic is its id, for a client its name. No topic is without partitions. The order of
- * topics and partitions is that in which Java lists them, where an assignor depends on it.
+ * The partitions of one member, by topic. The key is the topic's id in a broker's assignor, and its
+ * name in a client's. No topic has an empty list. Where an assignor depends on the order of topics
+ * and partitions, it is the order in which Kafka's Java code iterates over them.
  */
 export type Assignment = ReadonlyMap<string, readonly number[]>
 
@@ -9,32 +10,40 @@ export const NOTHING_ASSIGNED: Assignment = new Map()
 /** A member as a broker's assignor sees it. */
 export interface SubscribedMember {
   readonly memberId: string
-  /** Of a static member, else null. */
+  /** The `group.instance.id` of a static member; null for a dynamic one. */
   readonly instanceId: string | null
-  /** Topics that exist, by names and by its regular expression. */
+  /**
+   * The existing topics that the member subscribes to, by name or through its regular expression.
+   */
   readonly topics: readonly string[]
-  /** Its target until now. */
+  /** The member's current target assignment. */
   readonly assigned: Assignment
 }
 
 /** The group that a broker's assignor divides topics among. */
 export interface SubscribedGroup {
   readonly members: readonly SubscribedMember[]
-  /** All members subscribe to the same topics. */
+  /** Whether all members subscribe to the same topics. */
   readonly isHomogeneous: boolean
-  /** Of each topic that a member subscribes to. */
+  /** The number of partitions of each topic that some member subscribes to. */
   readonly partitionCounts: ReadonlyMap<string, number>
 }
 
-/** Targets by member id; a member that is not in it gets nothing. */
+/**
+ * The target assignment of each member, by member id. A member without an entry gets no partitions.
+ */
 export type GroupAssignment = ReadonlyMap<string, Assignment>
 
 /** An assignor of KIP-848, which runs in the broker. */
 export type ServerAssignor = (group: SubscribedGroup) => GroupAssignment
 
-/** The work of such an assignor, with pauses in which a broker serves others. */
+/**
+ * An assignor's work as a generator. It yields regularly, so that the broker can serve other
+ * requests meanwhile.
+ */
 export type AssignorSteps = Generator<void, GroupAssignment, void>
 
+/** Runs an assignor's steps to their end without pausing. */
 export function withoutPauses(steps: AssignorSteps): GroupAssignment {
   for (;;) {
     const step = steps.next()
@@ -49,7 +58,7 @@ export function assign(assignment: Map<string, number[]>, topic: string, partiti
   else partitions.push(partition)
 }
 
-/** A copy that can be changed. */
+/** Returns a deep, mutable copy of an assignment. */
 export function copyOf(assignment: Assignment): Map<string, number[]> {
   return new Map(Array.from(assignment, ([topic, partitions]) => [topic, [...partitions]]))
 }
@@ -67,7 +76,10 @@ export function isSameAssignment(a: Assignment, b: Assignment): boolean {
   return true
 }
 
-/** Whether an assignment has a partition, for who asks about thousands. */
+/**
+ * Returns a function that tests whether `assignment` has a partition. It caches a set for each
+ * topic, for callers that ask about thousands of partitions.
+ */
 export function lookupIn(assignment: Assignment): (topic: string, partition: number) => boolean {
   const sets = new Map<string, ReadonlySet<number>>()
   return (topic, partition) => {

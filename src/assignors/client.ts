@@ -1,31 +1,39 @@
+/**
+ * The range and round-robin assignors of the classic group protocol, and the types that they share
+ * with the sticky assignors. In that protocol the group's leader, which is a client, computes the
+ * assignment.
+ */
 import type { Assignment, GroupAssignment } from './assignment.ts'
 import { assign } from './assignment.ts'
 
 /** A member as the assignor of a classic group's leader sees it. */
 export interface ClientMember {
   readonly memberId: string
-  /** Of a static member, else null. */
+  /** The `group.instance.id` of a static member; null for a dynamic one. */
   readonly instanceId: string | null
   readonly topics: readonly string[]
-  /** What it has from the last assignment. */
+  /** The partitions that the member owns from its last assignment. */
   readonly owned: Assignment
-  /** In which it got that; −1 if it has none. */
+  /** The generation in which the member got `owned`; −1 if it has none. */
   readonly generation: number
 }
 
 /** An assignor of the classic protocol, which runs in one of the clients. */
 export type ClientAssignor = (
   members: readonly ClientMember[],
-  /** Of the topics that exist. */
+  /** The number of partitions of each existing topic. */
   partitionCounts: ReadonlyMap<string, number>,
 ) => GroupAssignment
 
-/** By UTF-16 units, as Java compares. */
+/** Compares strings by their UTF-16 code units, as Java does. */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** By instance id, then the dynamic members by id. Kafka: AbstractPartitionAssignor.MemberInfo */
+/**
+ * Sorts static members first, by instance id, and then dynamic members by member id. Kafka:
+ * AbstractPartitionAssignor.MemberInfo
+ */
 function sorted(members: readonly ClientMember[]): ClientMember[] {
   return [...members].sort((a, b) => {
     if (a.instanceId !== null && b.instanceId !== null) {
@@ -37,7 +45,8 @@ function sorted(members: readonly ClientMember[]): ClientMember[] {
 }
 
 /**
- * Neighbouring partitions of each topic for each subscriber; the first ones get one more.
+ * Gives each subscriber of a topic a range of consecutive partitions. If they do not divide evenly,
+ * the first subscribers get one more.
  *
  * Kafka: clients/consumer/RangeAssignor.java
  */
@@ -63,7 +72,8 @@ export const assignClientRanges: ClientAssignor = (members, partitionCounts) => 
 }
 
 /**
- * All partitions in the order of their topics, one to each member in turn.
+ * Deals out all partitions, sorted by topic, to the members in turn. A member that does not
+ * subscribe to the topic is skipped.
  *
  * Kafka: clients/consumer/RoundRobinAssignor.java
  */

@@ -1,8 +1,12 @@
 /**
- * Names the least and the most loaded members of a topic in turn, while partitions move from these to those. Members of
- * equal load take turns in their order before the range of members in question grows.
+ * Picks the least and the most loaded subscribers of a topic in turn, while the uniform assignor
+ * (assignors/uniform-mixed.ts) moves partitions from the most to the least loaded. A member's load
+ * is its number of partitions. Members of equal load take turns, before the range of candidates
+ * grows to include the next load.
  *
- * Held: `#members` is sorted by load and index at the beginning; the ranges at both ends hold members of one load.
+ * `#members` is sorted by load, and then by index, at construction. The least loaded members are in
+ * `[0, #leastEnd)` and the most loaded in `[#mostStart, #mostEnd)`. When a round over such a range
+ * begins, all its members have one load, `#leastLoad` or `#mostLoad`.
  *
  * Kafka: UniformHeterogeneousAssignmentBuilder.java, MemberAssignmentBalancer
  */
@@ -18,8 +22,10 @@ export class LoadBalancer {
   #nextMost: number
 
   /**
-   * @param members at least one, as indexes into `loads`
-   * @param loads are changed by the caller as it moves partitions
+   * @param members The topic's subscribers, as indexes into `loads`. There must be at least one.
+   *
+   * @param loads The number of partitions of each member. The caller updates it as it moves
+   * partitions.
    */
   constructor(members: readonly number[], loads: readonly number[]) {
     this.#loads = loads
@@ -40,7 +46,7 @@ export class LoadBalancer {
     return this.#mostLoad - this.#leastLoad <= 1
   }
 
-  /** The member that the next partition goes to. */
+  /** Returns the member that should get the next partition. */
   nextLeastLoaded(): number {
     if (this.#nextLeast >= this.#leastEnd) {
       this.#leastLoad++
@@ -56,8 +62,10 @@ export class LoadBalancer {
   }
 
   /**
-   * Asks the most loaded members in turn for a partition; who has none to give is not asked again.
-   * @returns undefined if nobody has one
+   * Takes a partition from the most loaded members in turn, by calling `take`. A member for which
+   * `take` returns undefined is not asked again.
+   *
+   * @returns The partition, or undefined if no member has one to give.
    */
   nextMostLoaded(take: (member: number) => number | undefined): number | undefined {
     for (;;) {
@@ -74,6 +82,10 @@ export class LoadBalancer {
     }
   }
 
+  /**
+   * Begins the next round over the most loaded members, and extends their range to the members with
+   * the next lower load.
+   */
   #widen(): void {
     this.#mostLoad =
       this.#mostEnd <= this.#mostStart && this.#mostStart > 0
@@ -86,7 +98,10 @@ export class LoadBalancer {
   }
 }
 
-/** By load, then index. Numbers are sorted much faster than by a function that compares them. */
+/**
+ * Sorts members by load, and then by index. Both are packed into one number, because a typed array
+ * sorts much faster without a comparison function.
+ */
 function byLoad(members: readonly number[], loads: readonly number[]): Float64Array {
   const sorted = new Float64Array(members.length)
   members.forEach((member, i) => {

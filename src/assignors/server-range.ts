@@ -8,18 +8,24 @@ import {
 } from './assignment.ts'
 import { compareText } from './client.ts'
 
+/** The number of topics that are handled between two yields. */
 const TOPICS_PER_STEP = 1000
 
+/**
+ * The state of dividing one topic: every subscriber gets `quota` partitions, and the next range
+ * begins at the partition `next`.
+ */
 interface Range {
   readonly quota: number
-  /** Members that still get one more. */
+  /** The number of subscribers that still get one partition more than `quota`. */
   extra: number
   next: number
 }
 
 /**
- * Divides each topic into ranges of neighbouring partitions, one for each subscriber: topics with as many partitions and
- * the same subscribers are divided alike.
+ * The broker's range assignor (KIP-848). It divides each topic into ranges of consecutive
+ * partitions, one for each subscriber, so topics with the same partition count and the same
+ * subscribers are divided alike.
  *
  * Kafka: coordinator/group/assignor/RangeAssignor.java
  */
@@ -27,6 +33,10 @@ export function assignRanges(group: SubscribedGroup): GroupAssignment {
   return withoutPauses(assignRangesInSteps(group))
 }
 
+/**
+ * Does the work of {@link assignRanges}, and yields regularly so that the broker can serve other
+ * requests.
+ */
 export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
   const members = [...group.members].sort(staticFirst)
   const subscribers = new Map<string, number>()
@@ -64,7 +74,10 @@ export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
   return targets
 }
 
-/** By instance id, then the dynamic members by id, in UTF-16 order. */
+/**
+ * Orders static members first, by instance id, and then dynamic members by member id, in UTF-16
+ * order.
+ */
 function staticFirst(a: SubscribedMember, b: SubscribedMember): number {
   if (a.instanceId !== null && b.instanceId !== null) return compareText(a.instanceId, b.instanceId)
   if (a.instanceId !== null) return -1

@@ -7,26 +7,33 @@ import {
   type TopicPartition,
 } from './sticky-group.ts'
 
+/** The move of a partition between two members, which are given by their ids. */
 interface Move {
   readonly from: string
   readonly to: string
 }
 
 /**
- * For members that subscribe to different topics: partitions that nobody has go to the least loaded member that may have them,
- * then partitions move while that makes loads more equal. The result is dropped if it is not better than what was before.
+ * The sticky assignor's algorithm for members that subscribe to different topics. Each unowned
+ * partition goes to the least loaded subscriber of its topic, where a member's load is its number
+ * of partitions. Partitions then move for as long as that evens out the loads. The moves are undone
+ * if they have not improved the balance, unless this is the group's first assignment.
  *
  * Kafka: clients/consumer/internals/AbstractStickyAssignor.java, GeneralAssignmentBuilder
  */
 export class StickyBalance {
   readonly #group: StickyGroup
   readonly #topics: ReadonlyMap<string, ReadonlySet<string>>
-  /** By topic, in the order of the members. */
+  /** The ids of each topic's subscribers, in the order of the group's members. */
   readonly #subscribers: ReadonlyMap<string, readonly string[]>
   #targets = new Map<string, TopicPartition[]>()
   #owners = new Map<TopicPartition, string>()
-  /** Members that take part, besides those whose partitions cannot move. */
+  /**
+   * The members that take part in balancing. A member that can neither gain nor lose a partition is
+   * removed.
+   */
   readonly #active = new Set<string>()
+  /** The net move of each partition in this run, from its first owner to its present one. */
   readonly #moves = new Map<TopicPartition, Move>()
 
   constructor(group: StickyGroup) {
@@ -93,7 +100,7 @@ export class StickyBalance {
     return this.#targets.get(memberId)?.length ?? 0
   }
 
-  /** The least loaded first. */
+  /** Returns the active members, the least loaded first. */
   #byLoad(): string[] {
     return [...this.#active].sort((a, b) => this.#sizeOf(a) - this.#sizeOf(b) || compareText(a, b))
   }
@@ -109,12 +116,13 @@ export class StickyBalance {
     this.#owners.set(partition, memberId)
   }
 
-  /** It can get more, or give something away. */
+  /** Whether the member can get more partitions, or has one that can move to another member. */
   #takesPart(memberId: string, canMove: (partition: TopicPartition) => boolean): boolean {
     const own = this.#targets.get(memberId) ?? []
     return own.length < this.#mostOf(memberId) || own.some(canMove)
   }
 
+  /** Returns the most partitions that the member could have: all partitions of its topics. */
   #mostOf(memberId: string): number {
     let most = 0
     for (const topic of this.#topics.get(memberId) ?? []) {
@@ -123,7 +131,10 @@ export class StickyBalance {
     return most
   }
 
-  /** Who had a partition in an earlier generation than the last. */
+  /**
+   * Finds the partitions that are claimed by members of a generation before the newest, and returns
+   * the most recent such claimant of each.
+   */
   #previousOwners(): ReadonlyMap<TopicPartition, string> {
     const { members, partitions } = this.#group
     const newest = Math.max(...members.map(({ generation }) => generation))
@@ -144,7 +155,10 @@ export class StickyBalance {
     return new Map(Array.from(found, ([partition, { memberId }]) => [partition, memberId]))
   }
 
-  /** The sum of all differences between two loads. */
+  /**
+   * Returns the sum of the load differences over all pairs of active members. A lower score is a
+   * better balance.
+   */
   #score(): number {
     const loads = Array.from(this.#active, (memberId) => this.#sizeOf(memberId))
     let score = 0
@@ -171,7 +185,10 @@ export class StickyBalance {
     })
   }
 
-  /** @returns whether anything has moved */
+  /**
+   * Moves partitions to less loaded members until the group is balanced or no move helps. Returns
+   * whether any has moved.
+   */
   #reassign(
     partitions: readonly TopicPartition[],
     previous: ReadonlyMap<TopicPartition, string>,
@@ -199,7 +216,10 @@ export class StickyBalance {
       : undefined
   }
 
-  /** Moves the partition, or one that has come the other way before: then both stay where they were. */
+  /**
+   * Moves `wanted` to the member `to`. If a partition of the same topic has moved the opposite way
+   * before, that one moves back instead, so that both stay with their original owners.
+   */
   #move(wanted: TopicPartition, to: string): void {
     const owner = this.#owners.get(wanted) ?? ''
     const partition = this.#returning(wanted, { from: owner, to }) ?? wanted
@@ -224,7 +244,7 @@ export class StickyBalance {
   }
 }
 
-/** Kafka: common/TopicPartition.java */
+/** Returns Java's `hashCode` of a partition. Kafka: common/TopicPartition.java */
 function hashOf({ topic, partition }: TopicPartition): number {
   return (Math.imul(31, 31 + partition) + javaStringHash(topic)) | 0
 }

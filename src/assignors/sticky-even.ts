@@ -7,19 +7,23 @@ import {
 } from './sticky-group.ts'
 
 /**
- * For members that all subscribe to the same topics: each keeps what it has up to its share, and the rest goes round.
+ * The sticky assignor's algorithm for members that all subscribe to the same topics. Each member
+ * keeps its partitions up to its quota, and the remaining ones are dealt out in turn.
  *
  * Kafka: clients/consumer/internals/AbstractStickyAssignor.java, ConstrainedAssignmentBuilder
  */
 export function assignEvenly({ members, partitions, owned, disputed }: StickyGroup): {
   readonly targets: StickyTargets
-  /** Partitions that another member has had. */
+  /**
+   * The partitions that change their owner or are disputed. The cooperative assignor withholds them
+   * until they are revoked.
+   */
   readonly moving: ReadonlySet<TopicPartition>
 } {
   const all = [...partitions.keys()].sort().flatMap((topic) => partitions.get(topic) ?? [])
   const least = Math.floor(all.length / members.length)
   const most = Math.ceil(all.length / members.length)
-  /** Members that may have more than the least. */
+  /** The number of members that may still keep `maxQuota` partitions rather than `minQuota`. */
   let places = all.length % members.length
   const targets = new Map<string, TopicPartition[]>()
   const givenBack = new Map<TopicPartition, string>()

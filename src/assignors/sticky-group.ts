@@ -1,28 +1,40 @@
 import { hashMapOrder, javaStringHash } from '../base/collections/java-order.ts'
 import type { ClientMember } from './client.ts'
 
-/** A partition of a topic; there is one object for each. */
+/**
+ * A partition of a topic. A `StickyGroup` has one object for each partition, so they can be
+ * compared by identity and used as keys.
+ */
 export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
 
-/** What a sticky assignor begins with. */
+/** The input of the sticky assignors: the members, and the partitions that they validly own. */
 export interface StickyGroup {
-  /** In the order of a Java `HashMap`. */
+  /** The members, in the order in which a Java `HashMap` would iterate over their ids. */
   readonly members: readonly ClientMember[]
-  /** By topic. */
+  /** The partitions of each subscribed topic, by its name. */
   readonly partitions: ReadonlyMap<string, readonly TopicPartition[]>
-  /** What members have, by member id; of two that claim a partition the one of the later generation has it. */
+  /**
+   * The partitions that each member owns, by member id. If two members claim a partition, the one
+   * with the later generation owns it.
+   */
   readonly owned: ReadonlyMap<string, readonly TopicPartition[]>
-  /** Claimed by two members of one generation, so nobody has it. */
+  /**
+   * The partitions that two members of the same generation claim. Neither of them owns such a
+   * partition.
+   */
   readonly disputed: ReadonlySet<TopicPartition>
 }
 
-/** By member id. */
+/** The partitions that a sticky assignor gives to each member, by member id. */
 export type StickyTargets = ReadonlyMap<string, readonly TopicPartition[]>
 
-/** Kafka: AbstractStickyAssignor.java, allSubscriptionsEqual */
+/**
+ * Builds the input of a sticky assignor, and resolves conflicting claims. Kafka:
+ * AbstractStickyAssignor.java, allSubscriptionsEqual
+ */
 export function stickyGroup(
   given: readonly ClientMember[],
   partitionCounts: ReadonlyMap<string, number>,

@@ -5,7 +5,8 @@ import { StickyBalance } from './sticky-balance.ts'
 import { stickyGroup, type StickyTargets, type TopicPartition } from './sticky-group.ts'
 
 /**
- * Gives all members as many partitions as the others, or one more, and moves as few as it can.
+ * The sticky assignor of the classic group protocol. It makes the members' partition counts as even
+ * as their subscriptions allow, and moves as few partitions as it can.
  *
  * Kafka: clients/consumer/StickyAssignor.java, internals/AbstractStickyAssignor.java
  */
@@ -17,8 +18,8 @@ export const assignSticky: ClientAssignor = (members, partitionCounts) => {
 }
 
 /**
- * As {@link assignSticky}, but a partition that changes hands is given to nobody at first: its owner gives it back, and a second
- * rebalance assigns it.
+ * Assigns as {@link assignSticky} does, but leaves a partition that changes its owner unassigned at
+ * first. The old owner revokes it, and a second rebalance assigns it.
  *
  * Kafka: clients/consumer/CooperativeStickyAssignor.java
  */
@@ -38,6 +39,10 @@ export const assignCooperatively: ClientAssignor = (members, partitionCounts) =>
   return byTopic(targets, (each, memberId) => isOwned(memberId, each) || !isRevoked(each))
 }
 
+/**
+ * Whether all members subscribe to the same topics. Members without topics before the first that
+ * has some are ignored.
+ */
 function haveEqualTopics(members: readonly ClientMember[]): boolean {
   const subscribed = new Set(members.find(({ topics }) => topics.length > 0)?.topics)
   const first = members.findIndex(({ topics }) => topics.length > 0)

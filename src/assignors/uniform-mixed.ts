@@ -3,8 +3,12 @@ import { parseUuid } from '../base/bytes/uuid.ts'
 import { assign, NOTHING_ASSIGNED, type AssignorSteps, type SubscribedGroup } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
-/** Rounds over all topics, after which the result is taken as it is. */
+/** The most balancing rounds over all topics. After them the assignment is accepted as it is. */
 const MAX_ROUNDS = 16
+/**
+ * This limit and the next bound the work between two yields, at which the broker serves other
+ * requests.
+ */
 const TOPICS_PER_STEP = 10
 const SUBSCRIPTIONS_PER_STEP = 500
 const NOBODY = -1
@@ -13,22 +17,27 @@ const NOBODY = -1
 interface Topic {
   readonly id: string
   readonly index: number
-  /** Undefined until the topic is sorted; most never are. */
+  /**
+   * The id as two signed longs, which is the last sort key. It is computed when a comparison first
+   * needs it, which for most topics is never.
+   */
   idAsLongs: TwoLongs | undefined
   readonly partitionCount: number
   readonly subscribers: number[]
-  /** By partition: the member that has it. */
+  /** The index of the member that owns each partition, or `NOBODY`. */
   readonly owners: number[]
 }
 
 /**
- * For members that subscribe to different topics: what nobody has goes to the least loaded subscriber; then partitions
- * move from the most to the least loaded subscriber of a topic until that changes nothing.
+ * The broker's uniform assignor for members that subscribe to different topics. Each unowned
+ * partition goes to the least loaded subscriber of its topic, where a member's load is its number
+ * of partitions. Partitions then move from the most to the least loaded subscriber of each topic,
+ * until nothing moves.
  *
  * Kafka: coordinator/group/assignor/UniformHeterogeneousAssignmentBuilder.java
  */
 export function* assignMixed({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
-  /** Partitions that each member has. */
+  /** The number of partitions of each member. */
   const loads = members.map(() => 0)
   const topics = yield* subscribedTopics(members, partitionCounts, loads)
   if (topics.length === 0) return new Map()
@@ -61,7 +70,10 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
     loads[member] = (loads[member] ?? 0) + 1
   }
 
-  /** Ends when all topics since the last one that changed have changed nothing. */
+  /**
+   * Balances the topics in rounds. It stops when it comes back to the last topic that changed, or
+   * after `MAX_ROUNDS`.
+   */
   function* balance(all: readonly Topic[]): Generator<void, void, void> {
     let last = -1
     let lowest = lowestOf(loads)
@@ -69,7 +81,8 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
       for (const [i, topic] of all.entries()) {
         if (i === last) return
         if (i % TOPICS_PER_STEP === 0) yield
-        // The first to give is the most loaded owner: nothing moves if another member has one less at most.
+        // Partitions are taken from the most loaded owner first, so nothing can move unless some
+        // member has at least two fewer.
         const moved = most(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
         if (moved > 0) lowest = lowestOf(loads)
         if (moved > 0 || last === -1) last = i
@@ -77,11 +90,14 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
     }
   }
 
-  /** @returns how many partitions have moved */
+  /**
+   * Evens out the loads of a topic's subscribers, and returns the number of partitions that have
+   * moved.
+   */
   function balanceTopic({ subscribers, owners }: Topic): number {
     if (most(owners, loads) - least(subscribers, loads) <= 1) return 0
     const balancer = new LoadBalancer(subscribers, loads)
-    /** What each member can give away, the highest last. */
+    /** The topic's partitions that each member can give away, in ascending order. */
     const held = new Map<number, number[]>()
     owners.forEach((owner, partition) => {
       const others = held.get(owner)
@@ -101,7 +117,10 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
   }
 }
 
-/** In the order in which members name them. @param loads gets what members have of them */
+/**
+ * Returns the subscribed topics with their present owners, in the order in which the members first
+ * name them. Adds each member's partitions of those topics to `loads`.
+ */
 function* subscribedTopics(
   members: SubscribedGroup['members'],
   partitionCounts: SubscribedGroup['partitionCounts'],
@@ -112,7 +131,8 @@ function* subscribedTopics(
   let next = 0
   const subscribe = (member: number, ids: readonly string[]): void => {
     for (const id of ids) {
-      // Members mostly name the same topics in the same order: that is quicker to see than to look each up.
+      // Members mostly name the same topics in the same order, so trying the next topic first is
+      // faster than a lookup.
       let topic = topics[next]?.id === id ? topics[next] : byId.get(id)
       if (topic === undefined) {
         const partitionCount = partitionCounts.get(id) ?? 0
@@ -121,7 +141,8 @@ function* subscribedTopics(
           index: topics.length,
           idAsLongs: undefined,
           partitionCount,
-          // The first push would make room for 17.
+          // The array starts with its element, because V8 would allocate room for 17 at the first
+          // push to an empty one.
           subscribers: [member],
           owners: new Array<number>(partitionCount).fill(NOBODY),
         }
@@ -141,7 +162,7 @@ function* subscribedTopics(
       const topic = byId.get(id)
       if (topic?.subscribers.at(-1) !== member) continue
       for (const partition of partitions) {
-        // The leader of a classic group may have assigned any.
+        // The leader of a classic group may have assigned a partition that does not exist.
         if (partition >= topic.partitionCount) continue
         loads[member] = (loads[member] ?? 0) + 1
         topic.owners[partition] = member
@@ -151,7 +172,10 @@ function* subscribedTopics(
   return topics
 }
 
-/** Topics with the most partitions for each subscriber come first. */
+/**
+ * Returns the wanted topics in the order in which they are handled: most partitions per subscriber
+ * first, then fewest subscribers, then by id.
+ */
 function* inOrder(
   topics: readonly Topic[],
   isWanted: (topic: Topic) => boolean,
@@ -189,7 +213,7 @@ function lowestOf(loads: readonly number[]): number {
 
 type TwoLongs = readonly [high: bigint, low: bigint]
 
-/** Of a topic's id, as Java compares them. */
+/** Splits a topic id into the two signed longs by which Java compares UUIDs. */
 function signedLongs(topicId: string): TwoLongs {
   const bytes = parseUuid(topicId)
   return bytes === undefined ? [0n, 0n] : [bytes.readBigInt64BE(0), bytes.readBigInt64BE(8)]

@@ -10,12 +10,20 @@ import {
 } from './assignment.ts'
 import { assignMixed } from './uniform-mixed.ts'
 
+/**
+ * The number of members that are handled between two yields, at which the broker serves other
+ * requests.
+ */
 const MEMBERS_PER_STEP = 100
-/** One member may get all partitions of a cluster. */
+/**
+ * The number of partitions between two yields. Counting members is not enough, because one may get
+ * all partitions of a cluster.
+ */
 const PARTITIONS_PER_STEP = 5000
 
 /**
- * Gives every member as many partitions as the others, or one more, and moves as few as it can.
+ * The broker's uniform assignor (KIP-848). It makes the members' partition counts as even as their
+ * subscriptions allow, and moves as few partitions as it can.
  *
  * Kafka: coordinator/group/assignor/UniformAssignor.java
  */
@@ -29,7 +37,8 @@ export function* assignUniformlyInSteps(group: SubscribedGroup): AssignorSteps {
 }
 
 /**
- * For members that all subscribe to the same topics.
+ * Assigns partitions to members that all subscribe to the same topics. Each member keeps its
+ * partitions up to its quota, and is filled up from the pool of unassigned and surplus ones.
  *
  * Kafka: coordinator/group/assignor/UniformHomogeneousAssignmentBuilder.java
  */
@@ -50,13 +59,16 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
     }
   }
   const least = Math.floor(total / members.length)
-  /** Members that may still have one more. */
+  /** The number of members that may still get one partition more than `minQuota`. */
   let extra = total % members.length
   const targets = new Map<string, Assignment>()
   const unfilled: [target: Map<string, number[]>, quota: number][] = []
   for (const [i, { memberId, assigned }] of members.entries()) {
     if (i % MEMBERS_PER_STEP === 0) yield
-    /** Most members keep what they have, and need no copy. */
+    /**
+     * A copy of `assigned`, which is made at the first change. Most members keep their partitions,
+     * and need none.
+     */
     let target: Map<string, number[]> | undefined
     let claimsExtra = extra > 0
     let quota = least + Number(claimsExtra)
@@ -73,7 +85,8 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
         if (pool.push([topic, partition]) % PARTITIONS_PER_STEP === 0) yield
       }
     }
-    // A later member may hold the extra one already.
+    // This member is short of its quota. Leave the extra partition to a later member, which may own
+    // enough already, if enough members remain.
     if (quota > 0 && claimsExtra && members.length - i > extra) {
       quota--
       claimsExtra = false
@@ -93,6 +106,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
   return targets
 }
 
+/** Returns a function that tests whether any member has a partition in its current assignment. */
 function* assignedPartitions(
   members: SubscribedGroup['members'],
 ): Generator<void, (topic: string, partition: number) => boolean, void> {
