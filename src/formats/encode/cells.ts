@@ -1,3 +1,8 @@
+/**
+ * Converts text, such as a CSV cell, into the JSON that a schema's serializer takes. The conversion
+ * is guided by the field's kinds: the sorts of value, such as `integer` or `date`, that its type
+ * accepts (`TextKind` in formats/encode/serializer.ts).
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
 import { in24Hours, YearLastDates } from '../input/dates.ts'
@@ -21,12 +26,18 @@ const TRUE = /^(?:true|t|yes|y|1)$/i
 const FALSE = /^(?:false|f|no|n|0)$/i
 const SCIENTIFIC = /^-?\d(?:[.,](\d+))?E\+(\d\d)$/i
 const NUMBERS: readonly TextKind[] = ['integer', 'decimal', 'float']
-/** This is in 2052 as days since 1970, and in 1982 as the day number of a spreadsheet. */
+/**
+ * The limit below which a number in a date field is believable as days since 1970. Day 30,000 is in
+ * 2052, but as a spreadsheet's day number it is in 1982.
+ */
 const MAX_LIKELY_DAYS = 30_000
-/** A time before 1973 or after 5138 is more likely a number in another unit. */
+/**
+ * The believable range of a timestamp, in seconds since 1970. A time before 1973 or after 5138 is
+ * more likely a number in another unit.
+ */
 const LIKELY_SECONDS = { least: 1e8, most: 1e11 }
 
-/** Whether any text is a value of the type. */
+/** Whether a type with these kinds accepts arbitrary text. */
 export function takesText(kinds: readonly TextKind[]): boolean {
   return kinds.length === 0 || kinds.includes('string') || kinds.includes('bytes')
 }
@@ -35,7 +46,10 @@ export function isJson(text: string): boolean {
   return compactJson(Buffer.from(text)) !== undefined
 }
 
-/** Turns texts, such as the cells of one table, into the JSON of their types. */
+/**
+ * Converts the cells of one table. It keeps what earlier cells have shown about the table's decimal
+ * mark and its order of day and month.
+ */
 export class Cells {
   readonly #dates: YearLastDates
   readonly #numbers: WrittenNumbers
@@ -45,14 +59,17 @@ export class Cells {
     this.#numbers = new WrittenNumbers(delimiter === ';')
   }
 
-  /** Notes what a cell shows about how the table writes numbers and dates. */
+  /** Records what a cell shows about how the table writes numbers and dates. */
   learn(text: string, kinds: readonly TextKind[]): void {
     if (kinds.some((kind) => kind === 'date' || kind in UNIT_DIGITS)) this.#dates.learn(text.trim())
     if (!kinds.includes('string') && kinds.some((kind) => NUMBERS.includes(kind)))
       this.#numbers.learn(text.trim())
   }
 
-  /** The usual cells of a type that {@link jsonOf} neither changes nor learns from. */
+  /**
+   * Returns a fast test for the cells of a type that {@link jsonOf} would neither change nor learn
+   * from, or undefined if the type has no such test.
+   */
   findPlain(kinds: readonly TextKind[]): PlainCells | undefined {
     const [first, ...others] = kinds.filter((kind) => kind !== 'null' && kind !== 'word')
     if (takesText(kinds)) return first === undefined || first === 'string' ? TEXTS : undefined
@@ -64,7 +81,11 @@ export class Cells {
     return isDate && others.every((kind) => kind === 'nested') ? YEAR_FIRST_DATES : undefined
   }
 
-  /** The JSON of the first kind that the text is, or else a string, which the serializer judges. Throws Mismatch if it is ambiguous. */
+  /**
+   * Converts the text to the JSON of the first kind that it matches. If it matches none, the result
+   * is a JSON string, which the serializer accepts or refuses. Throws Mismatch if the text is
+   * ambiguous.
+   */
   jsonOf(text: string, kinds: readonly TextKind[]): string {
     const cell = takesText(kinds) ? text : text.trim()
     for (const kind of kinds) {
@@ -80,7 +101,8 @@ export class Cells {
     text: string,
     kinds: readonly TextKind[],
   ): string | undefined {
-    // Only the spelling of JSON counts then, so that `007` and `no` stay texts.
+    // If the type also accepts text, only JSON's own spelling of a number or boolean is converted,
+    // so that `007` and `no` stay text.
     const mayBeText = takesText(kinds)
     switch (kind) {
       case 'null':
@@ -132,12 +154,19 @@ export class Cells {
   }
 }
 
-/** A spreadsheet saves a long number as it shows it, without its last digits. */
+/**
+ * Whether the text looks like `1.23457E+11`. A spreadsheet saves a long number as it displays it,
+ * without its last digits.
+ */
 function isRounded(text: string): boolean {
   const [, fraction = '', exponent = 0] = SCIENTIFIC.exec(text) ?? []
   return Number(exponent) > Math.max(fraction.length, 6)
 }
 
+/**
+ * Accepts a number as the days or time units since 1970 that the type stores. Throws Mismatch if
+ * its size makes that unlikely.
+ */
 function storedTime(text: string, kind: 'date' | TimestampKind): string {
   refuseCompactTime(text)
   const size = Math.abs(Number(text)) / (kind === 'date' ? 1 : 10 ** UNIT_DIGITS[kind])

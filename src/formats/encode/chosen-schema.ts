@@ -1,3 +1,8 @@
+/**
+ * Finds the schema with which an append encodes its keys or values, from `--key-subject` and
+ * `--key-schema` or the same flags for values. The schema comes from a file, a schema registry or a
+ * `_schemas` partition on disk.
+ */
 import { statSync } from 'node:fs'
 import { basename } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -20,36 +25,49 @@ import type { Serializer } from './serializer.ts'
 import type { SchemaWithId, Subjects } from './subjects.ts'
 import { subjectsInTopic } from './topic-subjects.ts'
 
-/** What the user has said about the schema of keys or values. For Protobuf, `#Message` may follow either. */
+/**
+ * The flags that name the schema of the keys or of the values. For Protobuf, either may end in
+ * `#Message`.
+ */
 export interface SchemaChoice {
-  /** `NAME` or `NAME@VERSION`. */
+  /** The subject, as `NAME` or `NAME@VERSION`. */
   readonly subject: string | undefined
-  /** A file, or a directory that is or holds the partition of `_schemas`. */
+  /**
+   * The path of a schema file, or of a directory that is or contains the partition of `_schemas`.
+   */
   readonly path: string | undefined
 }
 
 export interface SchemaOptions {
   readonly registry: string | undefined
-  /** The file that may have the registry's login. */
+  /** The file that may contain the credentials for the registry. */
   readonly loginFile?: string | undefined
-  /** A file that the registry lacks is added to it. */
+  /** Whether a schema file that the registry lacks is registered (`--register`). */
   readonly registers: boolean
   readonly isDryRun: boolean
-  /** The input has those fields encrypted that a rule of the schema encrypts. */
+  /** Whether the fields that a rule of the schema encrypts are already encrypted in the input. */
   readonly isEncrypted: boolean
-  /** Undefined if the records go to several topics. */
+  /**
+   * The destination topic, which gives the default subject. Undefined if the records go to several
+   * topics.
+   */
   readonly topic: string | undefined
-  /** A partition directory of the log directory that is written. It need not exist. */
+  /**
+   * A partition directory in the destination's log directory, which need not exist. Without a
+   * registry, `_schemas` is looked for beside it.
+   */
   readonly beside: string | undefined
   readonly onNote: (text: string) => void
 }
 
 export interface ChosenSchema {
   readonly serializer: Serializer
-  /** It is 0 until the schema is registered. */
+  /** The schema's id. It is 0 until the schema is registered. */
   readonly id: number
   readonly ruleChecks: readonly RuleCheck[]
-  /** Adds the schema to the registry; absent if it is there. */
+  /**
+   * Registers the schema, and returns it with its id. Absent if the schema needs no registration.
+   */
   readonly register?: () => Promise<ChosenSchema>
 }
 
@@ -58,7 +76,10 @@ type Part = 'key' | 'value'
 const SUBJECT = /^(.*?)(?:@(?:(\d+)|latest))?(?:#([\w.]+))?$/s
 const PATH = /^(.*?)(?:#([\w.]+))?$/s
 
-/** Finds and compiles a schema, and changes nothing. Throws InvalidArgumentError and SchemaRegistryError. */
+/**
+ * Finds and compiles the schema of the keys or values, without registering it. Throws
+ * InvalidArgumentError and SchemaRegistryError.
+ */
 export async function chooseSchema(
   part: Part,
   choice: SchemaChoice,
@@ -115,7 +136,8 @@ async function ofFile(
       ? { id: idInName(path), schema }
       : await subjects.findSchema(subject, schema)
   if (found !== undefined) {
-    // Consumers count the messages of Protobuf in the registered text.
+    // Consumers resolve Protobuf's message indexes in the registered text, so the serializer must
+    // be compiled from that text.
     const stored =
       found.schema === schema ? serializer : await compile(found.schema, message, path, options)
     return chosen(stored, found, options)
@@ -133,7 +155,7 @@ async function ofFile(
   // A new version inherits the rules of the latest one.
   const expected = { ...(await subjects.findVersion(subject)), id: 0, schema }
   const register = async (): Promise<ChosenSchema> => {
-    // The id of a dry run reaches no log.
+    // A dry run keeps the id 0, which is never written to a log.
     const added = options.isDryRun ? expected : await subjects.register(subject, schema)
     const how = options.isDryRun ? 'would be registered' : `is registered with the id ${added.id}`
     options.onNote(`${path} ${how} in the subject ${quoted(subject)}`)
@@ -142,7 +164,10 @@ async function ofFile(
   return { ...(await chosen(serializer, expected, options)), register }
 }
 
-/** Without a registry, a file is named after its id, as in the directories of schemas that `read` takes. */
+/**
+ * Takes the schema id from a file name such as `7.avsc`, for use without a registry. The schema
+ * directories that `read` takes are named the same way.
+ */
 function idInName(path: string): number {
   const id = /^(\d{1,9})\.[^.]*$/.exec(basename(path))?.[1]
   if (id !== undefined) return Number(id)

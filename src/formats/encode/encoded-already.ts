@@ -8,7 +8,11 @@ import { type JsonNodes, ROOT } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
 import type { Serializer } from './serializer.ts'
 
-/** `read` prints the stored bytes if it has no decoder, and some schemas would take those for a value. */
+/**
+ * Detects input that is already in Confluent's wire format, so that an append with a schema does
+ * not encode it twice. Without a decoder `read` prints the stored bytes, and some schemas would
+ * accept those as an ordinary value.
+ */
 
 type Part = 'key' | 'value'
 
@@ -18,6 +22,7 @@ function adviceFor(part: Part): string {
   return `read the records with --${part}-decoder, or append them without a schema`
 }
 
+/** Whether the bytes begin with a schema id, as an encoded key or value does. */
 export function looksEncoded(bytes: Uint8Array): boolean {
   return unframe(asBuffer(bytes), [], 'value').schema !== undefined
 }
@@ -27,9 +32,13 @@ export function encodedAlready(part: Part): Mismatch {
 }
 
 /**
- * Throws Mismatch for a value that is most likely encoded, and notes one that may be.
- * @param frame the id of the schema, as it stands before a value
- * @param layout undefined for a line, in which `{"base64":"…"}` does not stand for stored bytes
+ * Throws Mismatch for a key or value that is most likely encoded already. If it only may be,
+ * records a guess, which becomes a note to the user.
+ *
+ * @param frame The magic byte and schema id that are written before each value.
+ *
+ * @param layout The roles of the input's columns. Undefined for a plain line, in which
+ * `{"base64":"…"}` does not stand for stored bytes.
  */
 export function checkNotEncoded(
   given: GivenValue,
@@ -42,7 +51,8 @@ export function checkNotEncoded(
   const bytes = wrapped ?? findInText(given.json, frame)
   if (bytes === undefined || given.typeAt(ROOT) !== undefined) return
   const hasSameId = bytes.subarray(0, frame.length).equals(frame)
-  // Other bytes can begin like an id too, so a schema that is meant for bytes needs more evidence.
+  // Arbitrary bytes can look like a schema id too, so a schema that accepts bytes needs more
+  // evidence.
   const isUnexpected =
     wrapped !== undefined && !isUtf8(wrapped) && !kinds.includes('bytes') && !fields.has('base64')
   const isPrinted = layout?.isPrinted === true
@@ -60,14 +70,17 @@ function hasJsonAfterId(bytes: Buffer): boolean {
   return isUtf8(rest) && compactJson(rest) !== undefined
 }
 
-/** The bytes of `{"base64":"…"}`. */
+/**
+ * Returns the bytes of a value that is exactly `{"base64":"…"}`. That value has three nodes: the
+ * object, the name and the string.
+ */
 function findWrapped(json: JsonNodes): Buffer | undefined {
   const hasOneText =
     json.after(ROOT) === 3 && json.kindOf(ROOT) === 'object' && json.kindOf(2) === 'string'
   return hasOneText && json.is(1, BASE64) ? Buffer.from(json.textOf(2), 'base64') : undefined
 }
 
-/** The first bytes of a string that may begin with an id, as it is or in base64. */
+/** Returns the first bytes of a string that may begin with a schema id, either raw or in base64. */
 function findInText(json: JsonNodes, frame: Buffer): Buffer | undefined {
   if (json.kindOf(ROOT) !== 'string') return undefined
   const start = json.textOf(ROOT).slice(0, 2 * frame.length)

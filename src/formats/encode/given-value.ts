@@ -1,3 +1,10 @@
+/**
+ * The input of a serializer: one key or value as JSON, with what is known about how it was written.
+ *
+ * Where the input is ambiguous, a serializer takes one reading and records a guess. The first guess
+ * of each kind becomes a note that tells the user what was assumed
+ * (formats/encode/part-encoder.ts).
+ */
 import { shortName } from '../../schema-types/short-name.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
 import type { JsonNodes } from './json-nodes.ts'
@@ -5,38 +12,55 @@ import type { Mismatch } from './mismatch.ts'
 
 /** How the input writes its values, where that differs from what `read` prints. */
 export interface Notation {
-  /** Avro's JSON encoding, or the JSON mapping of proto3. */
+  /**
+   * Whether the input is in the format's own JSON (`--native-json`): Avro's JSON encoding, or the
+   * JSON mapping of proto3.
+   */
   readonly isNative: boolean
-  /** Bytes may be in PostgreSQL's hex format. */
+  /** Whether bytes may be in PostgreSQL's hex format (`--bytea`). */
   readonly isBytea: boolean
 }
 
 export const AS_PRINTED: Notation = { isNative: false, isBytea: false }
 
-/** Who has written the JSON: a user's program, the conversion of cells, or kafkats from typed data. */
+/**
+ * The producer of the JSON: a user's program, the conversion of text cells
+ * (formats/encode/cells.ts), or kafkats itself from typed data.
+ */
 export type Author = 'user' | 'cells' | 'kafkats'
 
-/** A reading that may not be the intended one. */
+/** An interpretation of ambiguous input that may not be the one the user intended. */
 export interface Guess {
-  /** Only the first guess of each kind becomes a note. */
+  /**
+   * Any value that identifies the kind of guess. Only the first guess of each kind becomes a note.
+   */
   readonly kind: unknown
-  /** A node, or the path to one. */
+  /** The JSON node that the guess is about, or the path to it. */
   readonly place: number | Mismatch['path']
-  /** The rest of a sentence that begins with the field. */
+  /** Returns the rest of the note's sentence, which begins with the name of the field. */
   readonly predicate: () => string
 }
 
-/** A key or value on its way through a serializer, with what is known about it and what is guessed. */
+/**
+ * A key or value that is being serialized, with the types that its input record names and the
+ * guesses made so far.
+ */
 export class GivenValue {
   readonly json: JsonNodes
   readonly notation: Notation
   readonly author: Author
-  /** A serializer that tries several types removes the guesses of those that it rejects. */
+  /**
+   * The guesses made so far. A serializer that tries several types removes the guesses of the types
+   * that it rejects.
+   */
   readonly guesses: Guess[] = []
   readonly #noted: ReadonlySet<unknown> | undefined
   #types: Map<number, { readonly name: string; isFollowed: boolean }> | undefined
 
-  /** @param noted the kinds of guesses that have had their note; without it, none is collected */
+  /**
+   * @param noted The kinds of guesses that have been reported already. If it is undefined, no
+   * guesses are collected.
+   */
   constructor(json: JsonNodes, notation: Notation, author: Author, noted?: ReadonlySet<unknown>) {
     this.json = json
     this.notation = notation
@@ -44,7 +68,7 @@ export class GivenValue {
     this.#noted = noted
   }
 
-  /** Whether it is still worth looking for a guess of this kind. */
+  /** Whether a guess of this kind would still be reported, and is therefore worth looking for. */
   notes(kind: unknown): boolean {
     return this.#noted?.has(kind) === false
   }
@@ -53,20 +77,23 @@ export class GivenValue {
     if (this.notes(kind)) this.guesses.push({ kind, place, predicate })
   }
 
-  /** Whether the input might be in the format's own JSON, and the user has not been told. */
+  /** Whether the input might be in the format's own JSON, and no note has told the user so yet. */
   get mayBeNative(): boolean {
     return !this.notation.isNative && this.author !== 'kafkats' && this.notes('native')
   }
 
-  /** Reports a node that would mean something else in the format's own JSON. */
+  /** Records that a node was read as `taken`, but would mean `other` in the format's own JSON. */
   guessNotation(node: number, taken: string, other: string): void {
     if (this.mayBeNative)
       this.guess('native', node, () => `is read as ${taken}; if it is ${other}, add --native-json`)
   }
 
   /**
-   * Takes the parsed `valueType` or `keyType` of a node. `decode/avro-type-names.ts` has its form.
-   * @returns whether the value has all the places that it names
+   * Records the type names that the input record's `valueType` or `keyType` field gives for a node
+   * and its descendants. `names` is that field, parsed; formats/decode/avro-type-names.ts describes
+   * its form.
+   *
+   * @returns Whether the value has every member and item that `names` refers to.
    */
   nameTypes(node: number, names: unknown): boolean {
     const { json } = this
@@ -84,7 +111,7 @@ export class GivenValue {
     return hasAll
   }
 
-  /** The type that the record names for a node. */
+  /** Returns the name of the type that the input record gives for a node, if any. */
   typeAt(node: number): string | undefined {
     return this.#types?.get(node)?.name
   }
@@ -95,20 +122,26 @@ export class GivenValue {
     if (type !== undefined) type.isFollowed = `.${fullName}`.endsWith(`.${type.name}`)
   }
 
-  /** The first node that was written as another type than the record names. */
+  /** Returns the first node that was written as another type than the input record names. */
   findRetyped(): number | undefined {
     for (const [node, { isFollowed }] of this.#types ?? []) if (!isFollowed) return node
     return undefined
   }
 }
 
-/** The types that a name can mean: the one with that full name, or else all whose names end so. */
+/**
+ * Returns the types that a name can mean: the one with that full name, or else all whose full names
+ * end with it.
+ */
 export function typesNamed<T>(name: string, types: readonly T[], nameOf: (type: T) => string): T[] {
   const exact = types.filter((type) => nameOf(type) === name)
   return exact.length > 0 ? exact : types.filter((type) => nameOf(type).endsWith(`.${name}`))
 }
 
-/** The same for the name in a record, which may come from a schema with another namespace. */
+/**
+ * Like {@link typesNamed}, for a name from an input record. That may come from a schema with
+ * another namespace, so its last component is tried too.
+ */
 export function typesMeant<T>(name: string, types: readonly T[], nameOf: (type: T) => string): T[] {
   const named = typesNamed(name, types, nameOf)
   return named.length > 0 ? named : typesNamed(shortName(name), types, nameOf)

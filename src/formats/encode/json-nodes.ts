@@ -22,24 +22,38 @@ import { Mismatch } from './mismatch.ts'
 
 export type JsonKind = 'null' | 'boolean' | 'number' | 'string' | 'list' | 'object'
 
+/** The node of the whole value. */
 export const ROOT = 0
-/** Each node has its start, its end and the node after it. */
+/**
+ * The number of entries in `#nodes` for each node: its start position, its end position, and the
+ * first node that is not inside it.
+ */
 const NODE_NUMBERS = 3
-/** The libraries make an object for each, and more could fill the heap. */
+/**
+ * The most nodes in one value. The schema libraries make an object for each, and more could fill
+ * the heap.
+ */
 const MAX_NODES = 5_000_000
 
 /**
- * The positions of the parts of one JSON value, so that numbers keep their digits and strings are copied as bytes. A node is a number,
- * counted in the order of the text. The nodes in an object or list follow it, and each member is a node for its name and one for its value.
+ * An index of one JSON value, from which the serializers read it. Unlike `JSON.parse`, it keeps
+ * only byte positions, so numbers keep all their digits and strings can be copied as bytes.
+ *
+ * A node is an integer, counted in the order of the text. The nodes inside an object or list follow
+ * it, and each member of an object has one node for its name and one for its value. An instance is
+ * reused for many values.
  */
 export class JsonNodes {
   source = new Views()
   #nodes = new Int32Array(NODE_NUMBERS * 16)
   #count = 0
-  /** The ranges that {@link assemble} was given; undefined for JSON in one piece. */
+  /** The ranges that {@link assemble} was given. Undefined if the JSON is contiguous text. */
   #parts: readonly number[] | undefined
 
-  /** Takes the JSON in a range in place of the last one. Throws Mismatch. */
+  /**
+   * Indexes the JSON in `[start, end)` of the source, replacing the previous value. Throws Mismatch
+   * if it is invalid or exceeds a limit.
+   */
   scan(source: Views, start = 0, end = source.length): this {
     this.source = source
     this.#count = 0
@@ -55,9 +69,12 @@ export class JsonNodes {
   }
 
   /**
-   * Takes an object whose names and values lie apart, in a source that begins with a brace. Only
-   * {@link jsonOf} gives the text of that object. Throws Mismatch for the limits.
-   * @param parts the start and the end of each name and value, which must be JSON
+   * Indexes an object whose names and values are scattered over the source, which must begin with
+   * `{`. Only {@link jsonOf} returns the text of such an object. Throws Mismatch if it exceeds a
+   * limit.
+   *
+   * @param parts The start and end position of each name and each value, all of which must be valid
+   * JSON.
    */
   assemble(source: Views, parts: readonly number[]): void {
     this.source = source
@@ -73,7 +90,7 @@ export class JsonNodes {
     this.#close(ROOT, 0, 1)
   }
 
-  /** Makes room for the next node, and returns the index of its numbers. */
+  /** Allocates the next node, and returns the index of its entries in `#nodes`. */
   #open(): number {
     if (this.#count === MAX_NODES)
       throw new Mismatch(`it has more than ${MAX_NODES} names and values, which is the limit`)
@@ -93,6 +110,7 @@ export class JsonNodes {
     nodes[at + 2] = this.#count
   }
 
+  /** Indexes the value at `start`, and returns the position after it, or `NOT_JSON`. */
   #add(start: number, end: number, depth: number): number {
     if (start === NOT_JSON || start >= end) return NOT_JSON
     const at = this.#open()
@@ -132,7 +150,7 @@ export class JsonNodes {
     return this.#nodes[NODE_NUMBERS * node + 1] ?? 0
   }
 
-  /** The first node that is not inside this one. */
+  /** Returns the first node after this one that is not inside it. */
   after(node: number): number {
     return this.#nodes[NODE_NUMBERS * node + 2] ?? 0
   }
@@ -167,7 +185,7 @@ export class JsonNodes {
     return `{${members}}`
   }
 
-  /** The text of a string, and the JSON of anything else. */
+  /** Returns the unescaped text of a string, or the JSON of any other node. */
   textOf(node: number): string {
     return this.kindOf(node) === 'string'
       ? stringAt(this.source.bytes, this.startOf(node), this.endOf(node))
@@ -183,7 +201,7 @@ export class JsonNodes {
     return true
   }
 
-  /** Throws Mismatch unless the node is a list. */
+  /** Returns the nodes of a list's items. Throws Mismatch unless the node is a list. */
   itemsOf(node: number): number[] {
     if (this.kindOf(node) !== 'list') throw this.mismatch(node, 'is not a list')
     const items: number[] = []
@@ -191,7 +209,10 @@ export class JsonNodes {
     return items
   }
 
-  /** The nodes of an object's values by their names. Throws Mismatch for anything else, and for a name that is repeated. */
+  /**
+   * Returns the nodes of an object's values, by their names. Throws Mismatch if the node is no
+   * object, or repeats a name.
+   */
   membersOf(node: number): Map<string, number> {
     if (this.kindOf(node) !== 'object') throw this.mismatch(node, 'is not an object')
     const members = new Map<string, number>()
@@ -203,7 +224,10 @@ export class JsonNodes {
     return members
   }
 
-  /** Whether an object has just these names. Most do, and theirs need not become strings. */
+  /**
+   * Whether an object has exactly these members, in this order. Most objects do, and this test
+   * spares turning their names into strings.
+   */
   hasInOrder(node: number, members: readonly { readonly quotedName: Buffer }[]): boolean {
     const end = this.after(node)
     let name = node + 1
@@ -215,7 +239,7 @@ export class JsonNodes {
     return name === end
   }
 
-  /** False for an object that has a member of another name. */
+  /** Whether every member of an object is in `names`. True for a node that is no object. */
   hasOnly(node: number, names: ReadonlyMap<string, unknown>): boolean {
     if (this.kindOf(node) !== 'object') return true
     for (let at = node + 1; at < this.after(node); at = this.after(at + 1))
@@ -223,7 +247,7 @@ export class JsonNodes {
     return true
   }
 
-  /** The names and list positions that lead to a value. */
+  /** Returns the member names and list indexes that lead from the root to a node. */
   pathOf(node: number): Mismatch['path'] {
     const path: (string | number)[] = []
     for (let outer = ROOT; outer < node;) {
@@ -236,7 +260,10 @@ export class JsonNodes {
     return path
   }
 
-  /** An error whose sentence begins with the node. */
+  /**
+   * Returns an error whose message is the node's value followed by `predicate`, such as `"abc" is
+   * not a number`.
+   */
   mismatch(node: number, predicate: string, hint?: string): Mismatch {
     const kind = this.kindOf(node)
     if (kind === 'object' || kind === 'list')

@@ -4,21 +4,28 @@ export interface Pattern {
   test(text: string): boolean
 }
 
-/** Without the flag `u`, JavaScript takes these escapes of Java for letters. */
+/**
+ * The escapes of Java's patterns that JavaScript, without the flag `u`, would silently read as
+ * plain letters.
+ */
 const JAVA_ESCAPE = /^\\[pPAzZQhHR]$/
-/** A quantifier with the plus that makes it possessive, or else a part in which a plus means something else. */
+/**
+ * Matches a possessive quantifier, and captures it without its `+`. The other alternatives skip
+ * quotations, escapes and character classes, in which a `+` means something else.
+ */
 const POSSESSIVE =
   /\\Q.*?(?:\\E|$)|\\[pPxu]\{[^}]*\}|\\.|\[(?:\\.|[^\]])*\]|([*+?]|\{\d+(?:,\d*)?\})\+/gsu
 
 /**
- * Compiles the pattern of a JSON Schema. Schemas are written for the validators of Java and Python
- * too, which accept more than JavaScript does. A possessive quantifier is read as a plain one.
- * Undefined if no engine here understands it.
+ * Compiles a `pattern` of a JSON Schema. Schemas are also written for the validators of Java and
+ * Python, which accept more syntax than JavaScript, so RE2 is tried if `RegExp` fails. A possessive
+ * quantifier is read as a plain one. Returns undefined if neither engine understands the pattern.
  */
 export function findPattern(written: string): Pattern | undefined {
   const source = written.replace(POSSESSIVE, (part, quantifier?: string) => quantifier ?? part)
   let hasJavaEscape = false
-  // The flag `u` refuses a needless escape such as `\-`, and `\p{L}` needs that flag.
+  // `\p{L}` needs the flag `u`, but that flag refuses a needless escape such as `\-`, so those are
+  // rewritten as code points.
   const strict = source.replace(/\\(.)/gsu, (escape, letter: string) => {
     hasJavaEscape ||= JAVA_ESCAPE.test(escape)
     return /[a-z\d]/i.test(letter) ? escape : `\\u{${letter.codePointAt(0)?.toString(16)}}`

@@ -1,7 +1,7 @@
 import { unescape } from 'node:querystring'
 import type { Serializer, TextKind } from './serializer.ts'
 
-/** The keywords of a JSON Schema that tell how a text is read. */
+/** The keywords of a JSON Schema that determine how a text cell is converted to JSON. */
 interface Keywords {
   readonly $ref?: string
   readonly type?: string | readonly string[]
@@ -16,7 +16,10 @@ interface Keywords {
   readonly oneOf?: readonly unknown[]
 }
 
-/** Schemas, each with the document in which its `$ref` begins. */
+/**
+ * A schema and the subschemas that it combines, each mapped to the document in which its `$ref` is
+ * resolved.
+ */
 type Parts = Map<Keywords, unknown>
 
 const KINDS = new Map<unknown, TextKind>([
@@ -30,14 +33,20 @@ const KINDS = new Map<unknown, TextKind>([
 ])
 
 /**
- * The types of a JSON Schema and of its properties. They only guide the conversion of texts, whose result is validated.
- * @param documents the schemas that it refers to, by their names
+ * Derives the kinds of value (`TextKind`) that a JSON Schema and each of its properties accept.
+ * They only guide the conversion of text cells to JSON, so they need not be exact: the result is
+ * validated afterwards.
+ *
+ * @param documents The schemas that `root` refers to, by their names.
  */
 export function typesOfJsonSchema(
   root: unknown,
   documents: ReadonlyMap<string, unknown>,
 ): Omit<Serializer, 'type' | 'write'> {
-  /** Adds a schema with those that it is combined from. */
+  /**
+   * Adds a schema to `parts`, with the schemas that it reaches through `allOf`, `anyOf`, `oneOf`
+   * and `$ref`.
+   */
   const add = (schema: unknown, document: unknown, parts: Parts = new Map()): Parts => {
     if (typeof schema !== 'object' || schema === null || parts.has(schema)) return parts
     parts.set(schema, document)
@@ -71,7 +80,7 @@ export function typesOfJsonSchema(
   }
 }
 
-/** The names in a JSON pointer. */
+/** Splits a JSON pointer into its unescaped names. */
 export function stepsOf(pointer: string): string[] {
   const [, ...steps] = pointer.split('/')
   return steps.map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))

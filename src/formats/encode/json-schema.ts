@@ -8,13 +8,17 @@ import { Mismatch } from './mismatch.ts'
 import { NO_SUCH_FIELD, type Serializer } from './serializer.ts'
 import { lacksFormat, TIME_FORMATS, type TimeFormat } from './time-checks.ts'
 
-/** Validates JSON, and writes it unchanged. Loads the library, and throws for a schema that cannot be used. */
+/**
+ * Returns the serializer of a JSON Schema, which validates the JSON and writes it unchanged. Loads
+ * Ajv, and throws for a schema that cannot be used.
+ */
 export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> {
   const { root, documents, validate } = await compileJsonSchema(schema)
   const hasTimes = /"format":"(?:date|time|date-time)"/.test(
     JSON.stringify([root, ...documents.values()]),
   )
-  // A wrong format is no reason to refuse a value, so a second validator looks for it.
+  // A date or time in the wrong `format` gets a note and is not refused, so a second validator
+  // checks the formats.
   const options = { validateFormats: true, formats: TIME_FORMATS }
   const strict = hasTimes ? (await compileJsonSchema(schema, options)).validate : undefined
   return {
@@ -22,7 +26,8 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
     ...typesOfJsonSchema(root, documents),
     write(given, out) {
       const { json } = given
-      // This refuses a repeated name, of which only the last value would be validated.
+      // `membersOf` throws for a repeated name. `JSON.parse` would keep only its last value, and
+      // the others would not be validated.
       for (let node = ROOT; node < json.after(ROOT); node++)
         if (json.kindOf(node) === 'object') json.membersOf(node)
       const text = json.jsonOf(ROOT)
@@ -40,7 +45,10 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
   }
 }
 
-/** Each branch of `oneOf` or `anyOf` has an error, and the one that came furthest says most. */
+/**
+ * Picks the most helpful of Ajv's errors. Each branch of `oneOf` or `anyOf` has one, and the error
+ * with the deepest path says most.
+ */
 function mismatchOf(errors: readonly ErrorObject[]): Mismatch {
   const [deepest] = errors
     .filter(({ params }) => errors.length === 1 || params['type'] !== 'null')

@@ -11,12 +11,16 @@ import { parseDecimal, rescaled } from './numbers.ts'
 
 export interface CompiledJsonSchema {
   readonly root: unknown
-  /** The schemas that it refers to, by their names. */
+  /** The schemas that `root` refers to, by their names. */
   readonly documents: ReadonlyMap<string, unknown>
   readonly validate: ValidateFunction
 }
 
-/** Loads the library, and throws for a schema that neither it nor the registry's parser accepts. */
+/**
+ * Compiles a JSON Schema into a validator, with Ajv, which is loaded on demand. If Ajv refuses the
+ * schema as it is, it gets the bundled form that our registry's parser makes
+ * (schema-types/json/bundle.ts). Throws if that fails too.
+ */
 export async function compileJsonSchema(
   schema: Schema,
   options: Options = {},
@@ -24,7 +28,7 @@ export async function compileJsonSchema(
   const draft = draftOf((JSON.parse(schema.text) as { $schema?: unknown } | null)?.$schema)
   const regExp = (source: string): Pattern & { toString(): string } => {
     const pattern = findPattern(source) ?? unknownPattern(source)
-    // The library tells patterns apart by their strings.
+    // Ajv caches patterns by their `toString()`.
     return { test: (text) => pattern.test(text), toString: () => source }
   }
   const create = async (): Promise<Ajv> => {
@@ -35,7 +39,7 @@ export async function compileJsonSchema(
       code,
       ...options,
     })
-    // Later drafts ignore the `id` of draft 4, but the library refuses it.
+    // Later drafts ignore the `id` of draft 4, but Ajv refuses it.
     if (draft !== 'draft-04') ajv.removeKeyword('id')
     useDecimalMultiples(ajv)
     return ajv
@@ -48,7 +52,10 @@ export async function compileJsonSchema(
   }
 }
 
-/** Only a value that meets such a pattern is refused, because the rest of the schema can be checked. */
+/**
+ * Stands in for a pattern that cannot be compiled. Only a value that must be tested against it is
+ * refused, because the rest of the schema can still be checked.
+ */
 function unknownPattern(source: string): Pattern {
   return {
     test: (text) => {
@@ -66,21 +73,24 @@ function compile(ajv: Ajv, schema: Schema): CompiledJsonSchema {
     const parsed = JSON.parse(text) as AnySchema
     const id = typeof parsed === 'object' ? (parsed[ajv.opts.schemaId] ?? base) : base
     for (const { name, schema: each } of references) {
-      // The library looks for a `$ref` below the id of the schema that has it.
+      // Ajv resolves a `$ref` relative to the id of the schema that contains it.
       const uri = ajv.opts.uriResolver.resolve(id, name)
       if (documents.has(uri)) continue
       const document = parse(each, uri)
       documents.set(name, document).set(uri, document)
       ajv.addSchema(document, uri)
     }
-    // With `$async` the library would return a promise in place of its verdict.
+    // With `$async`, Ajv's validator would return a promise instead of a boolean.
     return typeof parsed === 'object' ? { ...parsed, $async: false } : parsed
   }
   const root = parse(schema, '')
   return { root, documents, validate: ajv.compile(root) }
 }
 
-/** The library divides doubles, by which 19.99 is no multiple of 0.01. */
+/**
+ * Replaces Ajv's `multipleOf` by exact decimal arithmetic. Ajv divides doubles, by which 19.99 is
+ * no multiple of 0.01.
+ */
 function useDecimalMultiples(ajv: Ajv): void {
   ajv.removeKeyword('multipleOf').addKeyword({
     keyword: 'multipleOf',

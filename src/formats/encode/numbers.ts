@@ -2,15 +2,22 @@ import { MINUS, numberAt, POINT, ZERO } from '../../base/text/json-scan.ts'
 import { MAX_SCALE } from '../decode/decimal-text.ts'
 import type { JsonNodes } from './json-nodes.ts'
 
-/** Reads numbers of JSON, and strings that hold one, without rounding them. All functions throw Mismatch. */
+/**
+ * Reads JSON numbers, and strings that contain one, for the serializers, without rounding them. The
+ * functions named `…Of` throw Mismatch for a node that does not fit, and the `find…` functions
+ * return undefined.
+ */
 
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i
 const NOT_FINITE = /^(?:NaN|-?Infinity)$/
-/** A double gives back any decimal of so many digits, and a float any of so many. */
+/**
+ * The number of significant decimal digits that always survive the conversion to a double or a
+ * float and back.
+ */
 const KEPT_DIGITS = { double: 15, float: 6 }
-/** Below this, floats keep fewer digits. */
+/** The smallest normal float. Smaller floats keep fewer digits. */
 const LEAST_NORMAL = 2 ** -126
-/** `toExponential` prints no more. */
+/** The most significant digits that `toExponential` can print. */
 const MAX_PRINTED_DIGITS = 101
 
 /** The number `unscaled` × 10^-`scale`. */
@@ -19,7 +26,10 @@ export interface Decimal {
   readonly scale: number
 }
 
-/** Undefined for any other text, and beyond {@link MAX_SCALE} digits on either side of the point. */
+/**
+ * Parses a decimal number, which may have an exponent. Returns undefined for any other text, and
+ * for more than {@link MAX_SCALE} digits on either side of the point.
+ */
 export function parseDecimal(text: string): Decimal | undefined {
   const [, sign, whole, fraction = '', exponent = 0] = NUMBER.exec(text) ?? []
   const scale = fraction.length - Number(exponent)
@@ -36,7 +46,10 @@ export function decimalOf(json: JsonNodes, node: number): Decimal {
   throw json.mismatch(node, NUMBER.test(text) ? limit : 'is not a number')
 }
 
-/** The unscaled value at another scale; undefined if that would drop digits. */
+/**
+ * Returns the unscaled value of a decimal at the scale `to`, or undefined if that would drop
+ * digits.
+ */
 export function rescaled({ unscaled, scale }: Decimal, to: number): bigint | undefined {
   if (to === scale) return unscaled
   const factor = 10n ** BigInt(Math.abs(to - scale))
@@ -48,7 +61,10 @@ export function digitCountOf(integer: bigint): number {
   return String(integer < 0n ? -integer : integer).length
 }
 
-/** An integer in big-endian two's complement. By default it has the bytes that its magnitude and a sign need. */
+/**
+ * Encodes an integer in `size` bytes of big-endian two's complement. The default size is what its
+ * magnitude and a sign bit need.
+ */
 export function twosComplement(
   integer: bigint,
   size = ((integer < 0n ? -integer : integer).toString(2).length >> 3) + 1,
@@ -57,7 +73,7 @@ export function twosComplement(
   return Buffer.from(hex.padStart(2 * size, '0'), 'hex')
 }
 
-/** The same for a safe integer. */
+/** Like {@link twosComplement}, but faster, for a safe integer. */
 export function smallTwosComplement(integer: number, size?: number): Buffer {
   let needed = 1
   for (let limit = 128; Math.abs(integer) >= limit; limit *= 256) needed++
@@ -67,7 +83,10 @@ export function smallTwosComplement(integer: number, size?: number): Buffer {
   return bytes
 }
 
-/** The unscaled value of a number without an exponent, if it is a safe integer at this scale. */
+/**
+ * A fast path for decimals. Returns the unscaled value at `scale` of a number without an exponent,
+ * if that is a safe integer.
+ */
 export function findSmallUnscaled(
   json: JsonNodes,
   node: number,
@@ -90,7 +109,10 @@ export function findSmallUnscaled(
   return first === start ? unscaled : 0 - unscaled
 }
 
-/** The integer of a node that is nothing but a sign and up to 15 digits. Most are, and need no bigint. */
+/**
+ * A fast path for integers. Returns the value of a node that is only a sign and up to 15 digits.
+ * Most are, and need no bigint.
+ */
 export function findSmallInteger(json: JsonNodes, node: number): number | undefined {
   const { bytes } = json.source
   const start = json.startOf(node)
@@ -116,7 +138,10 @@ export function integerOf(json: JsonNodes, node: number, bits: 32 | 64, isSigned
   throw json.mismatch(node, `is outside the range of ${type}`)
 }
 
-/** A number whose nearest float or double agrees with it in all digits that are written, as that of 0.1 does. */
+/**
+ * Reads a float or double. The nearest value of that type must agree with the input in every
+ * written digit, as it does for 0.1.
+ */
 export function floatOf(json: JsonNodes, node: number, type: 'float' | 'double'): number {
   const start = json.startOf(node)
   const end = json.endOf(node)
@@ -140,7 +165,10 @@ export function floatOf(json: JsonNodes, node: number, type: 'float' | 'double')
   )
 }
 
-/** Whether the two differ by at most half a unit of the decimal's last digit, not counting zeros at its end. */
+/**
+ * Whether `stored` differs from `given` by at most half a unit of the last digit of `given`, not
+ * counting trailing zeros.
+ */
 function agrees(stored: number, given: Decimal): boolean {
   const zeros = [...String(given.unscaled)].reverse().findIndex((digit) => digit !== '0')
   const exact = parseDecimal(stored.toExponential(MAX_PRINTED_DIGITS - 1)) ?? given

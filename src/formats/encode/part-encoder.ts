@@ -1,3 +1,8 @@
+/**
+ * Encodes one part of each input row, which is its key or its value, with the schema that the user
+ * has chosen. It turns a serializer's errors into messages that name the input's line, and its
+ * guesses about ambiguous input (formats/encode/given-value.ts) into notes.
+ */
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type Field, type InputTable, KEY, VALUE } from '../../records/input-table.ts'
@@ -13,7 +18,11 @@ import { ROOT } from './json-nodes.ts'
 import { fieldAt, Mismatch } from './mismatch.ts'
 import { type PartOptions, PartReader } from './part-reader.ts'
 
-/** Any short text is a decimal in Avro's JSON, so a typing mistake alone must not suggest that. */
+/**
+ * Signs that JSON contains bytes as Avro's JSON encoding writes them. In that encoding any short
+ * string is a valid decimal, so without such a sign a mere typo would bring the hint of
+ * `--native-json`.
+ */
 const SIGNS_OF_BYTES = /\\(?:u00|[bfnrt])|[\x7f-\xff]|"bytes"\s*:/
 
 /** Replaces the keys or the values of rows by their bytes in Confluent's wire format. */
@@ -35,7 +44,10 @@ export class PartEncoder {
     this.#reader = new PartReader(part, schema.serializer, options)
   }
 
-  /** A null stays null. Throws InvalidLineError, or InvalidInputError for a row that has no line. */
+  /**
+   * Encodes the row's key or value into `out`, and points the row at those bytes. A null stays
+   * null. Throws InvalidLineError, or InvalidInputError if the row's line is unknown.
+   */
   encode(table: InputTable, row: number, out: RowBuffer): void {
     const start = out.length
     const given = this.write(table, row, out)
@@ -44,7 +56,10 @@ export class PartEncoder {
     table.setRange(row, this.#field, out.views, start, out.length - start)
   }
 
-  /** The same, but it leaves the row as it is. Returns what it has written; undefined for a null. */
+  /**
+   * Writes the bytes as {@link encode} does, but leaves the row unchanged and prints no notes.
+   * Returns the serialized value, or undefined for a null.
+   */
   write(table: InputTable, row: number, out: RowBuffer): GivenValue | undefined {
     if (table.lengthOf(row, this.#field) < 0) return undefined
     const { serializer, ruleChecks } = this.#schema
@@ -78,7 +93,10 @@ export class PartEncoder {
     }
   }
 
-  /** Names the flag with which a refused value would be accepted. */
+  /**
+   * Returns a hint that names the flag with which a refused value would be accepted, if there is
+   * one.
+   */
   #findHint(
     { json, notation, author }: GivenValue,
     origin: RowOrigin | undefined,
@@ -106,6 +124,10 @@ export class PartEncoder {
       : undefined
   }
 
+  /**
+   * Records a guess if the value was not written with the types that the row's `keyType` or
+   * `valueType` names.
+   */
   #checkTypes(given: GivenValue, hasPlaces: boolean): void {
     const field = `${this.#part}Type`
     const node = given.findRetyped()
@@ -120,7 +142,10 @@ export class PartEncoder {
       given.guess(field, ROOT, () => `lacks a part that ${field} names, so its types may be wrong`)
   }
 
-  /** A GUID cannot be compared with the id that is written, so only a second GUID shows a change. */
+  /**
+   * Records a guess if the row was exported with another schema id than it gets now. A GUID cannot
+   * be compared with the new id, so only a second, different GUID counts.
+   */
   #checkFormerId(given: GivenValue, id: string): void {
     if (isGuid(id) ? id === (this.#firstGuid ??= id) : Number(id) === this.#schema.id) return
     const field = `${this.#part}SchemaId`

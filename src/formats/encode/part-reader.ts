@@ -1,3 +1,7 @@
+/**
+ * Prepares one part of an input row, which is its key or its value, for a serializer. The input may
+ * be JSON, plain text, a table's cell or a whole row, and the serializers take only JSON.
+ */
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { OPEN_OBJECT } from '../../base/text/json-scan.ts'
@@ -16,9 +20,15 @@ import { TableRows } from './table-rows.ts'
 
 export interface PartOptions {
   readonly notation: Notation
-  /** The user says that no key or value is encoded already, however it looks. */
+  /**
+   * Whether the user has said that no key or value is encoded already, however it looks
+   * (`--already-decoded`).
+   */
   readonly isDecoded?: boolean | undefined
-  /** The kinds of guesses that have had their note. */
+  /**
+   * The kinds of guesses about ambiguous input that have been reported to the user
+   * (formats/encode/given-value.ts).
+   */
   readonly noted: Set<unknown>
   readonly onNote: (text: string) => void
 }
@@ -29,7 +39,10 @@ export class PartReader {
   readonly #field: Field
   readonly #serializer: Serializer
   readonly #options: PartOptions
-  /** A text that begins like an object can only be JSON. */
+  /**
+   * Whether the schema accepts no plain text, so that a text that begins like an object can only be
+   * JSON.
+   */
   readonly #wantsJson: boolean
   readonly #json = new JsonNodes()
   readonly #buffer = new RowBuffer()
@@ -44,7 +57,10 @@ export class PartReader {
     this.#wantsJson = !takesText(serializer.kinds)
   }
 
-  /** The result is valid until the next call. Throws Mismatch. */
+  /**
+   * Returns the row's key or value as JSON. The result is valid until the next call. Throws
+   * Mismatch.
+   */
   read(table: InputTable, row: number, origin: RowOrigin | undefined): GivenValue {
     const json = this.#json
     const source = table.sourceOf(row, this.#field)
@@ -86,7 +102,8 @@ export class PartReader {
     if (beginsWithId && !kinds.includes('bytes') && !this.#options.isDecoded)
       throw encodedAlready(this.#part)
     const { isNative } = this.#options.notation
-    // In the lines of Avro's console producer, a string has quotes, and a union is wrapped or null.
+    // In the lines of Avro's console producer, a string is in quotes, and a union is either null or
+    // wrapped in an object.
     const start = kinds.length === 1 ? /^"/ : isNative ? /^["{n]/ : /^\{\s*"(?:string|bytes)"/
     const looksNative = type === 'AVRO' && table === undefined && start.test(text) && isJson(text)
     const json = isNative && looksNative ? text : this.#jsonOfText(text, form, table)
@@ -97,14 +114,18 @@ export class PartReader {
     return given
   }
 
-  /** In lines and in CSV, `read` and `export` print a string without quotes, and anything else as JSON. */
+  /**
+   * Converts text to JSON. This reverses `read` and `export`, which in lines and in CSV print a
+   * string without quotes and anything else as JSON.
+   */
   #jsonOfText(text: string, form: Form, table: TableOrigin | undefined): string {
     const { kinds, fields } = this.#serializer
-    // JSON that was read without a decoder is a string.
+    // JSON that `read` has printed without a decoder arrives as a string, which is parsed if the
+    // schema needs an object or list.
     const isNested = this.#wantsJson && /^\s*[{[]/.test(text)
     if (form === 'string' && !isNested) return JSON.stringify(text)
     if (isNested || kinds.length === 0) return text
-    // Connect's keys are records of one field, which a plain column can fill.
+    // Kafka Connect's keys are records of one field, which a plain column can fill.
     const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
     if (only !== undefined)
       return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
@@ -116,6 +137,10 @@ export class PartReader {
     return this.#cellsOf(table).jsonOf(text, kinds)
   }
 
+  /**
+   * Returns the converter for a table's cells, primed with the table's sample rows. The last one is
+   * cached.
+   */
   #cellsOf(table: TableOrigin | undefined): Cells {
     if (this.#last !== undefined && this.#last.table === table) return this.#last.cells
     const cells = new Cells(table?.dates, table?.text?.delimiter)

@@ -1,16 +1,20 @@
 import { afterDigits, hasEscapes, MINUS, NOT_JSON, POINT, ZERO } from '../../base/text/json-scan.ts'
 
-/** Recognizes the cells that need no conversion. Each range is the inside of a string of JSON. */
+/**
+ * Fast tests for plain cells: the table cells whose bytes can be used as their field's JSON without
+ * the conversion of formats/encode/cells.ts. Each test gets the range `[start, end)` between the
+ * quotes of a JSON string.
+ */
 
 const TRUE = Buffer.from('true')
 const FALSE = Buffer.from('false')
 const YEAR_DIGITS = 4
 
-/** The cells of a column that are written as the JSON of their field is. */
+/** The set of a column's cells that are already written as the JSON of their field. */
 export interface PlainCells {
-  /** Whether that JSON is a string. */
+  /** Whether the field's JSON is a string, so that the cell keeps its quotes. */
   readonly hasQuotes: boolean
-  /** Tests a cell that is not empty. */
+  /** Whether a cell, which must not be empty, is in the set. */
   readonly includes: (bytes: Buffer, start: number, end: number) => boolean
 }
 
@@ -35,7 +39,11 @@ export const BOOLEANS: PlainCells = {
   },
 }
 
-/** @param takesPoint whether a point is known to be the decimal mark by now */
+/**
+ * Returns the test for numbers in JSON's spelling, without an exponent.
+ *
+ * @param takesPoint Returns whether the point is known by now to be the table's decimal mark.
+ */
 export function plainNumbers(takesPoint: () => boolean): PlainCells {
   return {
     hasQuotes: false,
@@ -48,7 +56,10 @@ export function plainNumbers(takesPoint: () => boolean): PlainCells {
   }
 }
 
-/** An escape or a character outside ASCII may be a blank too. */
+/**
+ * Whether the cell certainly has no blank at either end. An escape or a character outside ASCII
+ * might be a blank, so it fails the test.
+ */
 function isTrimmed(bytes: Buffer, start: number, end: number): boolean {
   return isVisible(bytes[start]) && isVisible(bytes[end - 1]) && !hasEscapes(bytes, start, end)
 }

@@ -19,9 +19,12 @@ const POWERS_OF_TEN = [1, 10, 100, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
 const MAX_COUNT = 2 ** 52
 
 /**
- * The days or units since 1970 of a string such as `2026-01-31` or `2026-01-31T12:00:00.5Z`, within
- * ±2^52. Most times are written so, and need no regular expression and no bigint. Undefined leaves
- * the node to the functions of `times.ts`, which also name what is wrong.
+ * A fast path for parsing dates and UTC timestamps, such as `"2026-01-31"` or
+ * `"2026-01-31T12:00:00.5Z"`. Most are written so, and need no regular expression and no bigint.
+ *
+ * Returns the days or time units since 1970, if they are within ±2^52. Otherwise it returns
+ * undefined, and the caller uses formats/encode/times.ts, which accepts more forms and explains
+ * errors.
  */
 export function findPlainTime(
   json: JsonNodes,
@@ -43,7 +46,10 @@ export function findPlainTime(
   return Math.abs(count) < MAX_COUNT ? count : undefined
 }
 
-/** This and the functions below return NaN for bytes that they do not expect. */
+/**
+ * Parses `YYYY-MM-DD` into milliseconds since 1970. Like the functions below, it returns NaN for
+ * unexpected bytes.
+ */
 function dateMsAt(bytes: Buffer, at: number): number {
   if (bytes[at + 4] !== MINUS || bytes[at + 7] !== MINUS) return NaN
   const year = digitsAt(bytes, at, 4)
@@ -64,7 +70,10 @@ function secondsAt(bytes: Buffer, at: number): number {
   return hours < 24 && minutes < 60 && seconds < 60 ? (hours * 60 + minutes) * 60 + seconds : NaN
 }
 
-/** Reads what follows the seconds, in units of so many decimal places. */
+/**
+ * Parses the fraction of a second, in units of 10^-`places` seconds, and checks that the zone after
+ * it is UTC or absent.
+ */
 function fractionAt(bytes: Buffer, at: number, end: number, places: number): number {
   const zone = bytes[at] === POINT ? afterDigits(bytes, at + 1, end) : at
   if (zone === NOT_JSON) return NaN

@@ -11,15 +11,24 @@ import { stringOf } from './scalars.ts'
 import { unknownField } from './serializer.ts'
 import { checkUnit } from './time-checks.ts'
 
-/** Checks JSON against a message, and makes the object that the library encodes. Its own `fromObject` rounds, and drops unknown fields. */
+/**
+ * Checks JSON against a Protobuf message type, and builds the object that protobufjs encodes. The
+ * library's own `fromObject` is not used, because it rounds numbers and drops unknown fields.
+ *
+ * The JSON may be as `read` prints it, or in Protobuf's own JSON mapping. Where the two disagree,
+ * the code records a guess, which becomes a note to the user (formats/encode/given-value.ts).
+ */
 
 const ANY = '.google.protobuf.Any'
 const STRUCTS = [VALUE, STRUCT, LIST_VALUE]
 
-/** The library builds a full name anew each time. */
+/** Caches `fullName`, which protobufjs builds anew at each access. */
 const fullNameOf = memoized((type: protobuf.ReflectionObject | null) => type?.fullName ?? '')
 
-/** A field is also known by the name that Protobuf's own JSON gives it. */
+/**
+ * The fields of a message type, by their declared names and by the names that Protobuf's JSON
+ * mapping gives them.
+ */
 const fieldsByName = memoized(
   ({ fieldsArray }: protobuf.Type) =>
     new Map([
@@ -36,7 +45,9 @@ export function hasFieldsOf(type: protobuf.Type, json: JsonNodes, node: number):
   return json.hasOnly(node, fieldsByName(type))
 }
 
-/** A null leaves its field unset. Throws Mismatch. */
+/**
+ * Converts a JSON object to a message of `type`. A null leaves its field unset. Throws Mismatch.
+ */
 export function messageOf(
   type: protobuf.Type,
   given: GivenValue,
@@ -65,7 +76,10 @@ export function messageOf(
   throw new Mismatch('it is missing, but is required', undefined, [missing.name])
 }
 
-/** In Protobuf's own JSON, null is a value of two types. */
+/**
+ * Whether a JSON null sets the field instead of leaving it unset. In Protobuf's JSON mapping it
+ * does, for the types `Value` and `NullValue`.
+ */
 function storesNull(field: protobuf.Field, given: GivenValue, node: number): boolean {
   const name = fullNameOf(field.resolvedType)
   if (field.map || field.repeated || (name !== VALUE && name !== NULL_VALUE)) return false
@@ -121,7 +135,8 @@ function valueOf(
 ): unknown {
   const { resolvedType: type } = field
   if (type === null || !('fieldsArray' in type)) return scalarOf(field)?.read(given, node)
-  // A struct is in one notation as a whole, and its outermost message has decided that.
+  // A struct is in one notation throughout. This field is inside one that is written with its
+  // message's fields, so it is too.
   if (STRUCTS.includes(fullNameOf(field.parent))) return messageOf(type, given, node, depth + 1)
   const value = nestedOf(type, given, node, depth + 1)
   if (fullNameOf(type) === TIMESTAMP && given.json.kindOf(node) === 'object') {
@@ -131,7 +146,10 @@ function valueOf(
   return value
 }
 
-/** A message inside another. A well-known type may also be written as in Protobuf's own JSON. */
+/**
+ * Converts a message inside another. A well-known type may also be written as in Protobuf's JSON
+ * mapping.
+ */
 function nestedOf(type: protobuf.Type, given: GivenValue, node: number, depth: number): unknown {
   const { json } = given
   const name = fullNameOf(type)
@@ -147,7 +165,10 @@ function nestedOf(type: protobuf.Type, given: GivenValue, node: number, depth: n
     : anyOf(type, given, node, url, depth)
 }
 
-/** Undefined unless a struct is written with the fields of its message, as `read` prints it. */
+/**
+ * Converts a `Struct`, `Value` or `ListValue` that is written with the fields of its message, as
+ * `read` prints it. Returns undefined if the node is to be read as arbitrary JSON instead.
+ */
 function findPrintedStruct(
   type: protobuf.Type,
   given: GivenValue,
@@ -160,7 +181,8 @@ function findPrintedStruct(
   const count = guesses.length
   try {
     const message = messageOf(type, given, node, depth)
-    // `read` prints a null only for an unset field, and seldom a `Value` without a kind.
+    // `read` prints a null only for an unset field, and seldom a `Value` without a kind, so either
+    // suggests arbitrary JSON.
     const odd =
       fullNameOf(type) === VALUE ? /^\{\s*\}$|:\s*null\b/ : /(?<!"fields"):\s*\{\s*\}|:\s*null\b/
     if (given.mayBeNative && odd.test(json.jsonOf(node)))
@@ -179,7 +201,10 @@ function findPrintedStruct(
   }
 }
 
-/** Only Protobuf's own JSON has `@type`, so the whole object is read in that notation. */
+/**
+ * Converts an `Any` that has `@type`. Only Protobuf's JSON mapping has that member, so the whole
+ * object is read in that notation.
+ */
 function anyOf(
   any: protobuf.Type,
   outer: GivenValue,

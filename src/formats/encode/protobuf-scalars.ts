@@ -1,3 +1,8 @@
+/**
+ * Converts JSON scalars to the values that protobufjs encodes. This covers Protobuf's scalar types
+ * and enums, and the well-known messages that can be written as one string or number, such as
+ * `Timestamp`.
+ */
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import { CONFLUENT_DECIMAL } from '../../schema-types/protobuf/imports.ts'
@@ -10,18 +15,24 @@ import { dateOf, DAY_MS, timeOfDayOf, timestampOf } from './times.ts'
 
 export const TIMESTAMP = '.google.protobuf.Timestamp'
 export const NULL_VALUE = '.google.protobuf.NullValue'
-/** A `Duration` has at most 10,000 years. */
+/** The limit of a `Duration`, which is 10,000 years. */
 const MAX_SECONDS = 315_576_000_000
 const SECOND_NANOS = 1_000_000_000n
 const WRAPPER = /^\.google\.protobuf\.(?:Double|Float|U?Int(?:32|64)|Bool|String|Bytes)Value$/
 
-/** A type whose value is one scalar of JSON. */
+/**
+ * The converter of a type whose value is one JSON scalar. `kind` says how a text cell is read for
+ * it, and `read` throws Mismatch.
+ */
 interface Scalar {
   readonly kind: TextKind
   readonly read: (given: GivenValue, node: number) => unknown
 }
 
-/** Both alphabets are allowed, with or without padding. */
+/**
+ * Bytes as Protobuf's JSON mapping writes them. The standard and the URL-safe alphabet are allowed,
+ * with or without padding.
+ */
 const BASE64: NativeBytes = {
   name: "base64, as in Protobuf's JSON",
   decode(text) {
@@ -30,7 +41,7 @@ const BASE64: NativeBytes = {
       ? undefined
       : Buffer.from(digits, 'base64')
   },
-  // Most words are valid without padding, so those need a sign of being random.
+  // Most ordinary words are valid base64 without padding, so unpadded text must also look random.
   isLikely: (text) =>
     text !== '' &&
     (text.length % 4 === 0
@@ -114,12 +125,19 @@ function longOf(integer: bigint): { readonly low: number; readonly high: number 
   }
 }
 
+/**
+ * Reads an integer in the range of the Protobuf type with this name. `uint…` and `fixed…` are the
+ * unsigned ones.
+ */
 export function integerIn(type: string, json: JsonNodes, node: number): bigint {
   const isSigned = !type.startsWith('u') && !type.startsWith('f')
   return integerOf(json, node, type.endsWith('64') ? 64 : 32, isSigned)
 }
 
-/** Undefined for a message that can only be an object. */
+/**
+ * Returns the converter of a field's type, or undefined for a message that can only be written as
+ * an object.
+ */
 export const scalarOf = memoized(
   ({ type, resolvedType }: protobuf.FieldBase): Scalar | undefined => {
     if (resolvedType === null) {
@@ -135,7 +153,10 @@ export const scalarOf = memoized(
   },
 )
 
-/** The same for a message. */
+/**
+ * Returns the converter of a well-known message or wrapper type, or undefined for any other
+ * message.
+ */
 export const scalarOfMessage = memoized(
   ({ fieldsArray: [field], fullName }: protobuf.Type): Scalar | undefined => {
     const wrapped = field && WRAPPER.test(fullName) ? scalarOf(field) : undefined
@@ -144,7 +165,10 @@ export const scalarOfMessage = memoized(
   },
 )
 
-/** An open enum also takes numbers that have no name. Readers would drop those of a closed one. */
+/**
+ * Returns the converter of an enum. An open enum also accepts numbers that have no name. A closed
+ * one does not, because readers would drop them.
+ */
 function enumScalar(type: protobuf.Enum): Scalar {
   const symbols = new Map(Object.entries(type.values))
   const { _features: features } = type as unknown as { _features: { enum_type: string } }
@@ -160,6 +184,7 @@ function enumScalar(type: protobuf.Enum): Scalar {
   }
 }
 
+/** Returns the kinds of value as which a text cell may be read for the field. */
 export function kindsOfField(field: protobuf.Field): TextKind[] {
   const scalar = field.map || field.repeated ? undefined : scalarOf(field)
   if (scalar === undefined) return ['nested']

@@ -1,17 +1,24 @@
+/**
+ * Converts arbitrary JSON to the well-known types `Value`, `Struct` and `ListValue`, as Protobuf's
+ * JSON mapping does.
+ */
 import type protobuf from 'protobufjs'
 import type { JsonKind, JsonNodes } from './json-nodes.ts'
 import { inside, Mismatch } from './mismatch.ts'
 import { floatOf } from './numbers.ts'
 import { booleanOf, stringOf } from './scalars.ts'
 
-/** The readers of Protobuf refuse more. */
+/** The limit on the nesting of messages. Protobuf's readers refuse deeper ones. */
 const MAX_DEPTH = 100
 
 export const VALUE = '.google.protobuf.Value'
 export const STRUCT = '.google.protobuf.Struct'
 export const LIST_VALUE = '.google.protobuf.ListValue'
 
-/** The fields of `Value` by their numbers, because the library's copy of the file has other names. */
+/**
+ * The number of the field of `Value` for each kind of JSON. Numbers are used because protobufjs's
+ * copy of `struct.proto` has other field names.
+ */
 const FIELDS: Readonly<Record<JsonKind, number>> = {
   null: 1,
   number: 2,
@@ -26,7 +33,10 @@ export function checkDepth(depth: number): void {
     throw new Mismatch(`it is nested more than ${MAX_DEPTH} messages deep, which is the limit`)
 }
 
-/** Any JSON as a `Value`, an object as a `Struct`, or a list as a `ListValue`. Throws Mismatch. */
+/**
+ * Converts any JSON to a `Value`, an object to a `Struct`, or a list to a `ListValue`, according to
+ * `type`. Throws Mismatch.
+ */
 export function structOf(
   type: protobuf.Type,
   json: JsonNodes,

@@ -13,8 +13,11 @@ import { kindsOfField } from './protobuf-scalars.ts'
 import type { Serializer } from './serializer.ts'
 
 /**
- * Writes JSON as Protobuf, after the indexes of its message. Loads the library, and throws for a schema that cannot be used.
- * @param message its name, which needs no package; by default the one that a record names, or else the first of the file
+ * Returns a serializer that writes JSON as Protobuf, preceded by the message indexes of Confluent's
+ * wire format. Loads protobufjs, and throws for a schema that cannot be used.
+ *
+ * @param message The name of the message type, with or without its package. The default is the type
+ * that each input record names in `valueType` or `keyType`, or else the first of the file.
  */
 export async function protobufSerializer(
   schema: Schema,
@@ -62,6 +65,10 @@ export async function protobufSerializer(
 
 const outermostOf = memoized((all: readonly protobuf.Type[]) => all.filter(isOutermost))
 
+/**
+ * Chooses the message type of a value, and converts the value to it. The type that the input record
+ * names is preferred to `defaultType`.
+ */
 function chooseMessage(
   usual: protobuf.Type,
   all: readonly protobuf.Type[],
@@ -75,7 +82,8 @@ function chooseMessage(
     if (given.notes(type)) noteRival(type, named.length > 0 ? named : outermostOf(all), given)
     return { type, value }
   } catch (error) {
-    // A program may have made another message of the value, and have left its type as it was.
+    // A program may have changed the value into another message without updating its `valueType`,
+    // so the other candidates are tried.
     const other = [...named, usual].find((each) => each !== type && fits(each, given))
     given.guesses.length = 0
     if (other !== undefined) return { type: other, value: messageOf(other, given, ROOT) }
@@ -88,6 +96,10 @@ function chooseMessage(
   }
 }
 
+/**
+ * Records a guess, which becomes a note to the user, if the value also fits another of these
+ * message types.
+ */
 function noteRival(type: protobuf.Type, all: readonly protobuf.Type[], given: GivenValue): void {
   const rival = all.find((each) => each !== type && fits(each, given))
   if (rival === undefined) return

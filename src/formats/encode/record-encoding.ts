@@ -1,3 +1,8 @@
+/**
+ * The entry point of encoding for the commands that append with a schema. It chooses the schemas of
+ * keys and values, registers them if asked, and encodes the input's rows in Confluent's wire
+ * format.
+ */
 import { nameFinder } from '../../base/text/name-like.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { InputSchemas } from '../input/columns.ts'
@@ -7,25 +12,34 @@ import { chooseSchema, type SchemaChoice, type SchemaOptions } from './chosen-sc
 import { PartEncoder } from './part-encoder.ts'
 import type { PartOptions } from './part-reader.ts'
 
-/** Defaults can make rows far larger than their input, so they are passed on when they have so many bytes. */
+/**
+ * The size of encoded rows at which they are passed on. A schema's defaults can make rows far
+ * larger than their input.
+ */
 const MAX_HELD_BYTES = 1024 * 1024
 
-/** Encodes rows where they are. A row that does not comply is thrown after those before it were used. */
+/**
+ * Encodes the keys and values of rows in place, and yields the rows in ranges. If a row does not
+ * comply with its schema, the rows before it are yielded first, and then the error is thrown.
+ */
 export type EncodeRows = (rows: InputRows) => RecordGroup
 
-/** The schemas of an append. */
+/** The schemas of an append, which are chosen but not yet registered. */
 export interface RecordEncoding {
-  /** The readers of the input need these. */
+  /** The facts about the schemas that the readers of the input need. */
   readonly schemas: InputSchemas
   /** Whether {@link begin} adds a schema to a registry. */
   readonly registers: boolean
-  /** Throws for the first of these rows what encoding it would throw, and changes nothing. */
+  /** Throws the error that encoding the first of these rows would throw. Changes nothing. */
   check(rows: InputRows): void
-  /** Registers the schemas that need it. */
+  /** Registers the schemas that need it, and returns the function that encodes rows. */
   begin(): Promise<EncodeRows>
 }
 
-/** Throws InvalidArgumentError for a schema that is missing or cannot be used, and SchemaRegistryError. */
+/**
+ * Chooses the schemas of the keys and values. Throws InvalidArgumentError for a schema that is
+ * missing or cannot be used, and SchemaRegistryError.
+ */
 export async function recordEncodingOf(
   choices: Readonly<Record<'key' | 'value', SchemaChoice | undefined>>,
   given: SchemaOptions & Pick<PartOptions, 'notation' | 'isDecoded'>,

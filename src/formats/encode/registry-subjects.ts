@@ -20,13 +20,20 @@ function pathOf(subject: string): string {
   return `subjects/${encodeURIComponent(subject)}`
 }
 
-/** As in Confluent's serializers, the subject of an imported file is its path. All methods throw SchemaRegistryError. */
+/**
+ * Looks up and registers schemas in a schema registry, over its REST API, for an append. As in
+ * Confluent's serializers, the subject of an imported file is its path. All methods throw
+ * SchemaRegistryError.
+ */
 export class RegistrySubjects implements Subjects {
   readonly place = 'the schema registry'
   readonly #registry: Registry
   readonly #skipsOtherContexts: boolean
 
-  /** @param registers a schema that only another context has then counts as missing */
+  /**
+   * @param registers Whether missing schemas will be registered. A schema that exists only in
+   * another context of the registry then counts as missing.
+   */
   constructor(urls: string, loginFile: string | undefined, registers = false) {
     this.#skipsOtherContexts = registers && !urls.includes('/contexts/')
     this.#registry = new Registry(urls, { loginFile })
@@ -42,7 +49,8 @@ export class RegistrySubjects implements Subjects {
 
   async findSchema(subject: string, schema: Schema): Promise<SchemaWithId | undefined> {
     const found = await this.#find(subject, schema)
-    // The registered text may have its nested messages at other indexes than the file.
+    // The registered text is used, because it may have its nested messages at other indexes than
+    // the file.
     if (found !== undefined && schema.type === 'PROTOBUF')
       return { ...found, schema: { ...schema, text: found.schema } }
     if (found !== undefined) return { ...found, schema }
@@ -50,7 +58,10 @@ export class RegistrySubjects implements Subjects {
     return latest !== undefined && (await isSameSchema(schema, latest.schema)) ? latest : undefined
   }
 
-  /** Adds a schema and the files that it imports. The registry may give it default rules. */
+  /**
+   * Registers a schema and the files that it imports. The result includes any default rules that
+   * the registry gives it.
+   */
   async register(subject: string, schema: Schema): Promise<SchemaWithId> {
     for (const { name, schema: each } of schema.references) {
       const imported = [contextOf(subject) + name, each] as const
@@ -62,7 +73,10 @@ export class RegistrySubjects implements Subjects {
     throw new SchemaRegistryError(`${this.place} has not added the schema to ${quoted(subject)}`)
   }
 
-  /** Throws for a schema that is invalid or incompatible. The registry cannot compare one whose imports it lacks. */
+  /**
+   * Throws if the schema is invalid, or incompatible with the subject. Compatibility is not checked
+   * if its imports are not registered yet, because the registry cannot compare it then.
+   */
   async checkNew(subject: string, schema: Schema): Promise<void> {
     const refusal = (reason: string): SchemaRegistryError =>
       new SchemaRegistryError(`the schema cannot be added to ${quoted(subject)}: ${reason}`)
@@ -87,7 +101,10 @@ export class RegistrySubjects implements Subjects {
     return body && this.#ask<Version>(pathOf(subject), 'id', body)
   }
 
-  /** Undefined if an import is not registered. */
+  /**
+   * Builds the request body for a schema. Returns undefined if one of its imports is not
+   * registered.
+   */
   async #bodyOf(subject: string, schema: Schema): Promise<RegisteredSchema | undefined> {
     const references: SchemaReference[] = []
     for (const { name, schema: each } of schema.references) {
@@ -98,11 +115,15 @@ export class RegistrySubjects implements Subjects {
     return { schema: schema.text, schemaType: schema.type, references }
   }
 
-  /** Undefined for what the registry does not have. */
+  /**
+   * Sends a request whose response must have the field `member`. Returns undefined if the registry
+   * does not have the resource.
+   */
   async #ask<T>(path: string, member: keyof T & string, body?: object): Promise<T | undefined> {
     try {
       const found = await this.#registry.ask<T & Partial<Version>>(path, member, { body })
-      // A registry searches its other contexts, whose ids and versions mean something else here.
+      // A registry also searches its other contexts, whose ids and versions mean something else in
+      // ours.
       const context = contextOf(found.subject ?? '')
       const isForeign = context !== '' && !path.startsWith(pathOf(context))
       return isForeign && this.#skipsOtherContexts ? undefined : found
