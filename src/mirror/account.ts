@@ -1,3 +1,7 @@
+/**
+ * Keeps the state file of a mirror, which records for each topic how complete its copy is, and
+ * which losses of records the user has not yet been told about.
+ */
 import { join } from 'node:path'
 import { CorruptBatchError, type KafkatsError } from '../base/errors.ts'
 import { bestEffort } from '../base/machine-failure.ts'
@@ -10,18 +14,24 @@ import {
 } from '../internal-topics/placement/mirror-state.ts'
 import { diskFileSystem, lockDataRoot, MIRROR_STATE_NAME, replaceFile } from '../storage/index.ts'
 
-/** A field that is given as undefined is removed. */
+/** A partial update of a `T`. A field that is given as undefined is removed. */
 type Change<T> = { readonly [Name in keyof T]?: T[Name] | undefined }
 
 export interface AccountOptions {
-  /** The run ends with the losses, so they need no note. */
+  /**
+   * Whether the run stops at the end of the topics (`--once`). Such a run fails with its losses, so
+   * they need no note.
+   */
   readonly once: boolean
   readonly onNote: (text: string) => void
 }
 
 /**
- * The state file of a locked mirror. A loss is stored in one write with its evidence, and stays until a run has ended with
- * it, so that no crash lets it pass unreported.
+ * The state file of a mirror whose directory the caller has locked. Changes stay in memory until
+ * `save`.
+ *
+ * A loss is stored in the same write as its evidence, and stays in the file until a run has failed
+ * with it, so that no crash lets it pass unreported.
  */
 export class Account {
   readonly #root: string
@@ -44,14 +54,16 @@ export class Account {
     return this.#topics.get(topic) ?? unrecorded(topic)
   }
 
-  /** Lists these topics and no others. */
+  /**
+   * Makes these topics the only ones in the state. A topic that is already there keeps its entry.
+   */
   list(topics: readonly string[]): void {
     const states = topics.map((topic) => this.of(topic))
     this.#topics.clear()
     for (const each of states) this.#topics.set(each.topic, each)
   }
 
-  /** Forgets what is known of an earlier copy of the topic. */
+  /** Discards the state of an earlier copy of the topic. */
   reset(topic: string): void {
     this.#topics.set(topic, unrecorded(topic))
   }
@@ -60,7 +72,10 @@ export class Account {
     this.#topics.set(topic, { ...this.of(topic), ...change } as MirroredTopicState)
   }
 
-  /** Stores that the keys of a partition must be compared with the cluster's. No later run could find that out. */
+  /**
+   * Stores that a partition may have missed tombstones, so that its keys must be compared with the
+   * cluster's. The file is written at once, because no later run could find that out.
+   */
   doubtTombstones(topic: string, partition: number): void {
     const { mayLackTombstones, uncheckedPartitions } = this.of(topic)
     const known = mayLackTombstones === false ? [] : uncheckedPartitions
@@ -72,7 +87,10 @@ export class Account {
     this.save({ isComplete: false })
   }
 
-  /** Stores a loss that no run can mend, and with it all changes so far. */
+  /**
+   * Stores a loss that no run can repair, together with all unsaved changes. Only a topic's first
+   * unreported loss is kept; later ones become notes.
+   */
   addLoss(loss: UnreportedLoss): void {
     const { unreportedLosses = [] } = this.#state
     const isFirst = !unreportedLosses.some(({ topic }) => topic === loss.topic)
@@ -98,8 +116,9 @@ export function writeMirrorState(root: string, state: MirrorState): void {
 }
 
 /**
- * The error with which a run ends for the losses that a closed mirror has not reported; undefined if there are none. It has the
- * first loss, and the others become notes. They count as reported unless a signal ends the run.
+ * Returns the error with which a run ends if the closed mirror has unreported losses, or undefined
+ * if it has none. The error describes the first loss, and the others become notes. The losses are
+ * then removed from the state file, unless a signal has ended the run.
  */
 export function takeLosses(
   root: string,
@@ -127,7 +146,10 @@ function forgetLosses(root: string, count: number): void {
 
 export const OLDER_COPY_HINT = 'only an older copy of the mirror may still have them'
 
-/** The loss of records that a mirror has kept in a lost part of a log, and that the cluster cannot give again. */
+/**
+ * Describes the loss of records that the cluster has compacted away, and that the mirror had kept
+ * in a part of a log that it has lost.
+ */
 export function compactedAwayLoss(topic: string, part: string): UnreportedLoss {
   const message = `the mirror has lost ${part}, and with it what it had kept of the records that the cluster has compacted away`
   return { topic, message, hint: OLDER_COPY_HINT }

@@ -7,7 +7,11 @@ import type { Deletions } from './deletions.ts'
 import { MirroredOffsets, offsetKeyText } from './groups.ts'
 import type { MirrorCopy } from './partition.ts'
 
-/** Copies the committed offsets. They are read before the records and written after them, so that none lies beyond the copy. */
+/**
+ * Copies the committed offsets of the cluster's consumer groups into a mirror. The offsets are read
+ * before the records are fetched and written afterwards, so that none lies beyond the end of the
+ * copied partition.
+ */
 export class CommitCopy {
   readonly stored: MirroredOffsets
   readonly #deletions: Deletions
@@ -18,13 +22,19 @@ export class CommitCopy {
     this.#deletions = deletions
   }
 
-  /** Null if the groups could not be listed, and undefined before they are read. */
+  /**
+   * The groups whose offsets could not be read. Null if the groups could not even be listed, and
+   * undefined before the first `read`.
+   */
   get unreadGroups(): readonly string[] | null | undefined {
     if (this.#read === undefined) return undefined
     return this.#read.listingFailures.length > 0 ? null : [...this.#read.unknown.keys()].sort()
   }
 
-  /** Why offsets are missing that the user may read. */
+  /**
+   * The first error that kept offsets from being read, if any. A group that the user is not
+   * authorized to read is no failure.
+   */
   get failure(): KafkatsError | undefined {
     if (this.#read === undefined) return undefined
     const { listingFailures, unknown } = this.#read
@@ -38,7 +48,11 @@ export class CommitCopy {
     this.#read = await readGroupCommits(cluster, { expected, mayRepeat })
   }
 
-  /** @returns the offsets that it has removed, as the cluster did */
+  /**
+   * Stores the offsets of the last `read`, and removes those that the cluster has deleted once the
+   * time of `--keep` has passed.
+   * @returns the removed offsets
+   */
   write(copies: ReadonlyMap<string, MirrorCopy>): readonly GroupCommit[] {
     if (this.#read === undefined) return []
     const { commits } = this.#read
@@ -55,7 +69,10 @@ export class CommitCopy {
     return due
   }
 
-  /** Removes the offsets in partitions whose records have moved away, so that they never count for later records. */
+  /**
+   * Removes the offsets of partitions whose copy has been moved away, so that they are never
+   * applied to the records of a later copy.
+   */
   forget(isGone: (place: Place) => boolean): void {
     this.#read &&= { ...this.#read, commits: this.#read.commits.filter((each) => !isGone(each)) }
     this.stored.removeDurably(isGone)

@@ -1,3 +1,8 @@
+/**
+ * Checks the copies of compacted topics for missed tombstones. If the cluster's cleaner removes a
+ * tombstone before the mirror has fetched it, the copy keeps a key that the cluster has deleted.
+ * Only a comparison of the keys on both sides can show that.
+ */
 import { yieldEvery } from '../base/concurrency/yield-every.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import { isOfOneLog } from '../base/machine-failure.ts'
@@ -7,28 +12,40 @@ import type { FollowedTopics } from './followed-topics.ts'
 import type { MirrorCopy } from './partition.ts'
 import { hasStaleKeys, type Pace } from './stale-keys.ts'
 
-/** A comparison reads whole partitions, so one that has failed is not repeated soon. */
+/**
+ * The pause before a failed comparison is repeated. It is long because a comparison reads whole
+ * partitions.
+ */
 const RETRY_MS = 600_000
 const YIELD_MS = 20
 
 interface ComparisonsOptions {
   readonly topics: FollowedTopics
-  /** Opens connections of their own, on which no fetch of the mirror waits for records. */
+  /**
+   * Opens separate connections, so that a comparison does not queue behind the mirror's fetches,
+   * which wait for new records.
+   */
   readonly connect: () => Promise<Cluster>
   readonly once: boolean
   readonly bytesPerSecond: number | undefined
-  /** Called when the comparisons that were begun have ended. */
+  /** Called when all comparisons that one call of `begin` has started have ended. */
   readonly onEnd: () => void
 }
 
-/** Finds out whether the copies that may lack tombstones do, and has those copied anew. It runs beside the fetcher. */
+/**
+ * Compares the keys of the copies that may lack tombstones with the cluster's, and has a topic
+ * copied anew if it does lack some. The comparisons run concurrently with the mirror's fetcher.
+ */
 export class Comparisons {
   readonly #options: ComparisonsOptions
   readonly #stopping = new AbortController()
   readonly #failures = new Map<string, { readonly error: KafkatsError; readonly atMs: number }>()
   #running: Promise<void> | undefined
   #cluster: Cluster | undefined
-  /** What has ended the comparisons, and concerns the whole mirror. */
+  /**
+   * An error that has ended the comparisons and concerns the whole mirror, not one log. The next
+   * `begin` throws it.
+   */
   #fatal: { readonly error: unknown } | undefined
 
   constructor(options: ComparisonsOptions) {
@@ -39,7 +56,7 @@ export class Comparisons {
     return this.#running !== undefined
   }
 
-  /** Why the topics that may still lack tombstones do so. */
+  /** The error of the last failed comparison of each topic that is still unchecked. */
   get failures(): ReadonlyMap<string, KafkatsError> {
     const unchecked = this.#unchecked()
     return new Map(
@@ -49,7 +66,10 @@ export class Comparisons {
     )
   }
 
-  /** Begins with the topics that have caught up. Throws what has ended earlier comparisons, such as a full disk. */
+  /**
+   * Starts to compare the unchecked topics that have caught up, unless comparisons are running.
+   * Throws the error that has ended earlier comparisons, such as a full disk.
+   */
   begin(): void {
     if (this.#fatal !== undefined) throw this.#fatal.error
     if (this.isRunning) return
@@ -116,7 +136,10 @@ export class Comparisons {
     else recordAsWhole()
   }
 
-  /** Keeps to the rate of the mirror, and lets the fetcher and signals have their turns. */
+  /**
+   * Returns a throttle that keeps the comparison to the mirror's rate limit, and yields to the
+   * event loop so that the fetcher and signal handlers can run.
+   */
   #pace(): Pace {
     const { bytesPerSecond = Infinity } = this.#options
     const { signal } = this.#stopping

@@ -1,3 +1,9 @@
+/**
+ * Decides whether a mirror is complete, and records what it lacks in its state file
+ * (mirror/account.ts). A copy can be behind the cluster, have a gap where retention deleted records
+ * before they were fetched, or lack tombstones that the cluster's cleaner removed before they were
+ * fetched.
+ */
 import { isRepartitionTopic } from '../internal-topics/internal-topics.ts'
 import {
   type MirroredTopicState,
@@ -14,15 +20,24 @@ import type { MirrorCopy } from './partition.ts'
 /** Kafka's default of `delete.retention.ms`. */
 const DELETE_RETENTION_MS = 86_400_000
 
+/**
+ * The status of a topic's records in the mirror, such as `complete`, `behind`, `deleted`, or `held`
+ * while a restore keeps the mirror from copying them.
+ */
 type Records = MirroredTopicState['records']
 
-/** How far a run has come. */
+/** The progress of a run of the mirror, from which `Completeness.record` derives the state. */
 export interface Progress {
   readonly copies: readonly MirrorCopy[]
   readonly isBehind: (copy: MirrorCopy) => boolean
-  /** When the topics and groups that the mirror has stored were listed; undefined while that fails. */
+  /**
+   * The time at which the topics and groups that the mirror has stored were listed in the cluster.
+   * Undefined while the listing fails.
+   */
   readonly listedMs: number | undefined
-  /** Undefined until this run has asked for the groups. */
+  /**
+   * The groups whose offsets could not be read. Undefined until this run has asked for the groups.
+   */
   readonly unreadGroups: MirrorState['unreadGroups'] | undefined
 }
 
@@ -31,12 +46,15 @@ interface CompletenessOptions extends AccountOptions {
   readonly now: () => number
 }
 
-/** Judges what a mirror lacks, and keeps that in its account. */
+/** Tracks the completeness of each topic during one run of the mirror. */
 export class Completeness {
   readonly #folder: MirrorFolder
   readonly #options: CompletenessOptions
   readonly #account: Account
-  /** How often this run has found that a topic may lack tombstones. */
+  /**
+   * How often this run has found that each topic may lack tombstones. A comparison of keys is void
+   * if the count changes while it runs.
+   */
   readonly #doubts = new Map<string, number>()
 
   constructor(folder: MirrorFolder, mirrored: readonly string[], options: CompletenessOptions) {
@@ -59,7 +77,10 @@ export class Completeness {
     return topics.filter((each) => each.records === records).map(({ topic }) => topic)
   }
 
-  /** What the cluster withholds from this run without failing it. */
+  /**
+   * Returns notes on topics and configs that the cluster withholds from this run, which do not make
+   * the run fail.
+   */
   notes(): string[] {
     const { topics } = this.#account.state
     if (topics.length === 0)
@@ -77,7 +98,11 @@ export class Completeness {
     ]
   }
 
-  /** Stores new copies before the folder has them, so that after a crash no empty one passes for that of an early release. */
+  /**
+   * Records topics whose copying begins. Call it before their partition directories are created:
+   * after a crash, an empty copy without a state would be taken for one that an early release has
+   * made.
+   */
   begin(names: readonly string[]): void {
     if (names.length === 0) return
     const startTimestamp = this.#options.now()
@@ -88,7 +113,10 @@ export class Completeness {
     this.#account.save({ isComplete: false })
   }
 
-  /** Records a topic that is copied, after the folder has taken it over. */
+  /**
+   * Records the status of the configs and the replication factor of a topic that is being copied.
+   * Call it after `MirrorDir.update` has applied the topic.
+   */
   follow({ name, settings, replicationFactor }: MirroredTopic): void {
     const before = this.#account.of(name)
     const hadConfigs =
@@ -106,7 +134,8 @@ export class Completeness {
   /** Records why a topic of the mirror is not copied. */
   leave(topic: string, records: Exclude<Records, 'complete'>): void {
     const before = this.#account.of(topic)
-    // The ACLs of a deleted topic are often deleted too.
+    // A deleted topic stays `deleted` even if the cluster refuses to describe it, because its ACLs
+    // are often deleted too.
     if (before.records === 'deleted' && records !== 'held') return
     const hasGap = before.records === 'behind' && (records === 'deleted' || records === 'held')
     this.#account.change(topic, {
@@ -124,7 +153,10 @@ export class Completeness {
     }
   }
 
-  /** The state of a log directory that has only this topic. */
+  /**
+   * Returns the state for a separate log directory that holds only this topic, to which an earlier
+   * copy is moved.
+   */
   stateAside(topic: string): MirrorState {
     const own = this.#account.of(topic)
     const { lastCompleteTimestamp } = own
@@ -138,8 +170,8 @@ export class Completeness {
   }
 
   /**
-   * Judges offsets that the cluster has deleted before they were copied. Their tombstones need no check, because retention has
-   * also taken all earlier keys.
+   * Records offsets that the cluster has deleted before they were copied. Both ends are included.
+   * Tombstones among them need no check, because retention has also deleted all earlier keys.
    */
   addGap({ topic, name, isHeld }: MirrorCopy, firstOffset: bigint, lastOffset: bigint): void {
     if (isRepartitionTopic(topic)) return
@@ -155,13 +187,14 @@ export class Completeness {
   }
 
   /**
-   * Judges offsets that the cluster's cleaner has removed before they were copied. A tombstone stays for
-   * `delete.retention.ms`, so none was among them if the copy was at the end, or empty, within that time.
+   * Records that the cluster's cleaner has removed offsets before they were copied, and marks the
+   * partition if a tombstone may have been among them. A tombstone stays for `delete.retention.ms`,
+   * so none was missed if the copy was caught up, or empty, within that time.
    */
   addCleaned({ topic, partition, completeMs, emptyMs, lacksLostEnd }: MirrorCopy): void {
     const { configs, lastCompleteTimestamp, startTimestamp } = this.#account.of(topic)
     const inThisRun = completeMs ?? emptyMs
-    // The recorded times do not hold for a copy that has lost its end since.
+    // The times in the state file do not apply to a copy that has lost the end of its log since.
     const recordedMs = lacksLostEnd ? null : (lastCompleteTimestamp ?? startTimestamp)
     const sinceMs = inThisRun ?? recordedMs ?? -Infinity
     const limitMs =
@@ -173,7 +206,10 @@ export class Completeness {
     this.#account.doubtTombstones(topic, partition)
   }
 
-  /** Records that the cluster has fewer records than the end that the copy has lost may have had. */
+  /**
+   * Records a loss if the copy has lost the end of its log and the cluster has compacted that
+   * range, so that it may not return all the lost records.
+   */
   addCleanedEnd({ topic, name }: MirrorCopy): void {
     if (this.#options.deletions.areKept)
       this.#account.addLoss(compactedAwayLoss(topic, `the end of ${name}`))
@@ -185,7 +221,11 @@ export class Completeness {
     return mayLackTombstones !== false && (uncheckedPartitions?.includes(partition) ?? true)
   }
 
-  /** @returns the function that records a topic as whole, unless more tombstones may have been missed during the comparison */
+  /**
+   * Notes the start of a comparison of a topic's keys.
+   * @returns a function that records that the topic lacks no tombstones, and that does nothing if
+   * more may have been missed during the comparison
+   */
   beginComparison(topic: string): () => void {
     const doubts = this.#doubts.get(topic)
     return () => {
@@ -198,14 +238,18 @@ export class Completeness {
     }
   }
 
-  /** Marks all partitions of a topic that has missed tombstones, because a crash in {@link renew} may cut any of them short. */
+  /**
+   * Marks all partitions of a topic that has missed tombstones as unchecked, because a crash in
+   * {@link renew} may leave any of them partly emptied.
+   */
   markStale(topic: string): void {
     this.#account.change(topic, { mayLackTombstones: true, uncheckedPartitions: undefined })
   }
 
   /**
-   * Records that a topic is copied anew. After a crash in `empty`, the topic is unfinished, and the next run compares the keys of
-   * the partitions that are left.
+   * Records that a topic is copied anew, and calls `empty` to clear its logs. After a crash in
+   * `empty`, the topic counts as behind, and the next run compares the keys of the partitions that
+   * are left.
    */
   renew(topic: string, empty: () => void): void {
     this.#account.change(topic, {
@@ -225,7 +269,10 @@ export class Completeness {
     this.#account.save()
   }
 
-  /** Writes the account. The logs are synced first, so that it never claims more than a power loss leaves. */
+  /**
+   * Writes the state file. The logs are synced first, so that the file never claims more than
+   * survives a power loss.
+   */
   record({
     copies,
     isBehind,

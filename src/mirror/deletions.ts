@@ -1,11 +1,21 @@
+/**
+ * Implements the `--keep` option of `mirror`, which delays the deletions that the mirror repeats
+ * after the cluster. A file in the mirror's directory stores when each deletion was first seen.
+ */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { diskFileSystem, MIRROR_DELETIONS_NAME, replaceFile } from '../storage/index.ts'
 
-/** The time to keep has so many periods. The deletions of one period share an entry, which bounds the file. */
+/**
+ * The number of periods into which `keepMs` is divided. The deletions of one period share an entry,
+ * which bounds the size of the file.
+ */
 const PERIODS = 32
 
-/** The mirror first saw at this time that the cluster had deleted everything below the offset. */
+/**
+ * A deletion in the cluster: at the time `seenMs`, the mirror first saw that everything below
+ * `offset` was gone.
+ */
 interface Deletion {
   readonly seenMs: number
   readonly offset: bigint
@@ -19,7 +29,9 @@ export class Deletions {
   readonly #path: string
   readonly #keepMs: number
   readonly #now: () => number
-  /** Offsets rise in each list. */
+  /**
+   * The deletions by the key that `observe` was given. Each list is in ascending order of offsets.
+   */
   readonly #seen: Map<string, readonly Deletion[]>
   #hasChanged = false
 
@@ -31,6 +43,7 @@ export class Deletions {
     this.#seen = readDeletions(this.#path)
   }
 
+  /** Whether the mirror keeps, at least for some time, what the cluster deletes. */
   get areKept(): boolean {
     return this.#keepMs > 0
   }
@@ -72,7 +85,10 @@ export class Deletions {
   }
 }
 
-/** A damaged file counts as empty, which only makes the mirror keep records longer. */
+/**
+ * Reads the file of deletions. A damaged file counts as empty, which only makes the mirror keep
+ * records longer.
+ */
 function readDeletions(path: string): Map<string, readonly Deletion[]> {
   const seen = new Map<string, readonly Deletion[]>()
   if (!existsSync(path)) return seen

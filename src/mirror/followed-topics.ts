@@ -1,3 +1,8 @@
+/**
+ * Keeps the set of partitions that a mirror fetches in step with the cluster's topics and with the
+ * leases of restores. A lease is a file by which a restore keeps the mirror from changing the
+ * topics that it reads (mirror/holds.ts).
+ */
 import { join } from 'node:path'
 import { type Catalog, type ClusterTopic, readSettings } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
@@ -28,18 +33,23 @@ interface FollowedTopicsOptions {
   readonly fetcher: ReplicaFetcher
   readonly commits: CommitCopy | undefined
   readonly deletions: Deletions
-  /** What the mirror had lost before this run. */
+  /** The offsets that the mirror had lost before this run. */
   readonly losses: readonly MirrorLoss[]
   readonly now: () => number
   readonly onNote: (text: string) => void
-  /** Takes the sentences on what the mirror has removed after the cluster. */
+  /**
+   * Receives the notes on records and offsets that the mirror has removed because the cluster did.
+   */
   readonly onRemoval: (text: string) => void
   readonly once: boolean
   /** Called when a copy first reaches the high watermark. */
   readonly onCaughtUp: () => void
 }
 
-/** Decides which topics of a mirror are copied, set aside or left as they are, and tells the fetcher. */
+/**
+ * Decides which topics of a mirror are copied, moved away as earlier copies, or left as they are,
+ * and updates the fetcher accordingly.
+ */
 export class FollowedTopics {
   readonly completeness: Completeness
   readonly #options: FollowedTopicsOptions
@@ -47,7 +57,10 @@ export class FollowedTopics {
   readonly #copies = new Map<string, MirrorCopy>()
   readonly #earlier: EarlierCopies
   readonly #holds: Holds
-  /** Where the logs had ended whose ends the mirror has lost. */
+  /**
+   * The previous log end offset of each partition that has lost the end of its log, by partition
+   * name.
+   */
   readonly #lostEnds: Map<string, bigint>
   #removals = new Removals()
   #hasNewLogStart = false
@@ -73,7 +86,10 @@ export class FollowedTopics {
     return this.#options.selection.internal ? names : names.filter((name) => name !== OFFSETS_TOPIC)
   }
 
-  /** Follows the chosen topics of a catalog. Throws BrokerRefusedError, BrokerUnreachableError. */
+  /**
+   * Starts and stops copying partitions so that they match the selected topics of a catalog.
+   * @throws BrokerRefusedError, BrokerUnreachableError
+   */
   async update(
     catalog: Catalog,
     { isFirst, mayRepeat }: { readonly isFirst: boolean; readonly mayRepeat: () => boolean },
@@ -88,7 +104,8 @@ export class FollowedTopics {
     )
     const isDeleted = await this.#earlier.findDeleted(cluster, listed, this.#holds.refills)
 
-    // A restore takes its hold before it changes the cluster, so the holds are read after the cluster has answered.
+    // A restore takes its lease before it changes the cluster, so the leases are read after the
+    // cluster has answered.
     this.heedHolds()
     const { failures } = this.#folder
     const sound = listed.filter(({ name }) => !failures.has(name))
@@ -103,15 +120,24 @@ export class FollowedTopics {
     this.#leaveOthers({ listed, unlisted }, isFirst)
   }
 
+  /**
+   * Runs before each fetch response is applied, so that the mirror never acts on one without
+   * knowing the current leases.
+   */
   async beforeResponse(): Promise<void> {
     if (this.#hasNewLogStart) {
-      // A restore reads log start offsets from the checkpoint, which must not change long after its hold.
+      // A restore reads log start offsets from the checkpoint, which therefore must not change long
+      // after the restore has taken its lease.
       this.#hasNewLogStart = false
       await this.#folder.logs.checkpoint()
     }
     this.heedHolds()
   }
 
+  /**
+   * Rereads the leases, suspends the compaction of leased topics, and stops copying the topics that
+   * are restored in place.
+   */
   heedHolds(): void {
     this.#holds.read()
     this.#folder.suspendCompaction((topicId) => this.#holds.pathOf(topicId) !== undefined)
@@ -122,7 +148,10 @@ export class FollowedTopics {
     }
   }
 
-  /** Whether copying a topic would append to the source of a restore what that has sent, or would move that source. */
+  /**
+   * Whether a topic must not be copied until a restore has finished. Copying would either append
+   * the restored records to the copy that they came from, or move that copy away.
+   */
   #mustWait({ name, topicId }: ClusterTopic): boolean {
     const ownId = this.#folder.image.topics.get(name)?.topicId
     if (ownId === undefined) return false
@@ -143,7 +172,8 @@ export class FollowedTopics {
       topics.filter(({ name, topicId }) => folder.image.topics.get(name)?.topicId !== topicId),
     )
     if (this.#options.deletions.areKept) {
-      // The commits were read before this catalog, so they are the last ones of the topics that it lacks.
+      // The committed offsets were read before this catalog, so for the topics that it lacks they
+      // are the final ones.
       this.writeCommits()
       this.#earlier.setAsideReplaced(topics)
     } else {
@@ -159,7 +189,7 @@ export class FollowedTopics {
       for (const [partition, { leader, leaderEpoch }] of topic.partitions.entries()) {
         const copy = this.#copyOf(topic, partition)
         others.delete(copy.name)
-        // A broker may answer with what it knew before.
+        // A broker may answer with stale metadata.
         if (leaderEpoch < copy.leaderEpoch) continue
         copy.leader = leader
         copy.leaderEpoch = leaderEpoch
@@ -169,7 +199,8 @@ export class FollowedTopics {
   }
 
   /**
-   * Sets the copy of a topic aside, and follows the topic from its start.
+   * Moves the copy of a topic that has missed tombstones away, and copies the topic again from its
+   * start.
    * @throws PartitionLockedError while a restore reads the copy
    */
   copyAnew(topic: string): void {
@@ -192,7 +223,10 @@ export class FollowedTopics {
     this.#options.fetcher.refresh()
   }
 
-  /** The last note of a topic has the command that restores all of its directories. */
+  /**
+   * Writes a note for each partition directory that was renamed as a stray. The last note of a
+   * topic has the command that restores all of its directories.
+   */
   #noteStrays(strays: readonly StrayFolder[]): void {
     for (const [topic, own] of Map.groupBy(
       strays,
@@ -277,7 +311,10 @@ export class FollowedTopics {
     return this.#holds.notes(this.#folder.image.topics.values())
   }
 
-  /** Why chosen topics that may have new records are not copied. */
+  /**
+   * Returns an error for each reason why selected topics, which may have new records, are not
+   * copied.
+   */
   leftTopics(): KafkatsError[] {
     const refused = this.completeness.topicsThatAre('refused')
     const held = this.completeness.topicsThatAre('held')

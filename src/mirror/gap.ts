@@ -4,16 +4,20 @@ import { buildEndTransactionMarker, writeRecordBatchHeader } from '../records/ba
 import { RECORD_BATCH_OVERHEAD } from '../records/layout.ts'
 import type { Log } from '../storage/index.ts'
 
-/** A batch stores the distance of its offsets in an int32. */
+/**
+ * The most offsets that one empty batch spans. A batch stores its last offset delta in an int32.
+ */
 const MAX_BATCH_OFFSETS = 1n << 30n
 
 /**
- * Moves the log end over offsets that were never copied. They become empty batches, as compaction leaves them, because a
- * gap between segments would look like a lost file.
+ * Advances the log end offset of a mirror's copy to `endOffset`, over offsets that were never
+ * copied. They become empty batches, as compaction leaves them, because a gap between segments
+ * would look like a lost file.
  *
- * The markers of open transactions may be among those offsets, so the transactions are aborted, as far as there are offsets
- * for their markers. Otherwise they would hide all later records from readers of committed ones, or end as their producer's
- * next transaction does. None of these batches has a timestamp, by which `isPlaceholder` tells them from the cluster's.
+ * The markers of open transactions may be among those offsets, so the transactions are aborted, as
+ * far as there are offsets for their markers. Otherwise they would hide all later records from
+ * `read_committed` readers, or take the outcome of their producer's next transaction. None of these
+ * batches has a timestamp, which is how `isPlaceholder` tells them from the cluster's.
  * @returns the first offsets of the aborted transactions
  */
 export function fillGap(log: Log, endOffset: bigint): readonly bigint[] {

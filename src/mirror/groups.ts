@@ -9,7 +9,10 @@ import { offsetRecord, offsetTombstone } from '../internal-topics/groups/offset-
 
 const RECORDS_PER_BATCH = 1000
 
-/** The committed offsets of the cluster's groups, in the mirror's own `__consumer_offsets`. */
+/**
+ * The committed offsets of the cluster's groups, as they are stored in the mirror's own
+ * `__consumer_offsets` log.
+ */
 export class MirroredOffsets {
   readonly #log: Log
   readonly #replay = new GroupReplay()
@@ -19,7 +22,7 @@ export class MirroredOffsets {
     for (const batch of log.uncheckedBatches()) this.#replay.add(0, batch)
   }
 
-  /** How many groups have offsets. */
+  /** The number of groups that have offsets. */
   get groupCount(): number {
     return this.#replay.groups().length
   }
@@ -37,7 +40,7 @@ export class MirroredOffsets {
       })
   }
 
-  /** Appends those that have changed. */
+  /** Appends a record for each of the offsets that differs from the stored one. */
   commit(commits: readonly GroupCommit[]): void {
     const { offsets } = this.#replay
     const records: CoordinatorRecord[] = []
@@ -62,7 +65,10 @@ export class MirroredOffsets {
     this.#appendAll(records)
   }
 
-  /** The offsets of the mirror that the cluster certainly no longer has. */
+  /**
+   * Returns the stored offsets that the cluster has certainly deleted. Groups that could not be
+   * read are left out.
+   */
   missingFrom({ commits, unknown, listingFailures }: GroupCommits): readonly GroupCommit[] {
     if (listingFailures.length > 0) return []
     const left = new Set(commits.map(offsetKeyText))

@@ -1,3 +1,9 @@
+/**
+ * Reads the leases in a mirror's directory. A lease is a file that a restore writes there before it
+ * changes the cluster (internal-topics/placement/mirror-holds.ts). It keeps the mirror from
+ * removing or moving the records that the restore reads, and from copying restored records back
+ * into their source.
+ */
 import type { TopicImage } from '../internal-topics/metadata/image.ts'
 import {
   hasLapsed,
@@ -9,14 +15,19 @@ import {
 } from '../internal-topics/placement/mirror-holds.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 
-/** What restores ask of a mirror. Topics are named by their ids in the mirror. */
+/**
+ * The leases of a mirror as of the last `read`. Topics are identified by their ids in the mirror.
+ */
 export class Holds {
   readonly #root: string
   readonly #onNote: (text: string) => void
   readonly #paths = new Map<string, string>()
   readonly #inPlace = new Set<string>()
   #finished: readonly MirrorHold[] = []
-  /** A hold that cannot be read may concern any topic. */
+  /**
+   * The path of a lease file that cannot be read. Such a lease may concern any topic, so it applies
+   * to all.
+   */
   #unreadable: string | undefined
 
   constructor(root: string, onNote: (text: string) => void) {
@@ -24,7 +35,7 @@ export class Holds {
     this.#root = root
   }
 
-  /** Reads the holds again, and removes those that have lapsed. */
+  /** Reads the lease files again, and removes those that have expired. */
   read(): void {
     const { holds, unreadable } = readHolds(this.#root)
     this.#unreadable = unreadable[0]
@@ -48,22 +59,31 @@ export class Holds {
     }
   }
 
-  /** The file of an unfinished restore, for which nothing of the topic may be removed or moved. */
+  /**
+   * Returns the lease file of an unfinished restore that reads the topic, or undefined if there is
+   * none. While there is one, nothing of the topic may be removed or moved.
+   */
   pathOf(topicId: string): string | undefined {
     return this.#paths.get(topicId) ?? this.#unreadable
   }
 
-  /** Whether the next records of the topic in the cluster are restored ones, which must not be appended to their source. */
+  /**
+   * Whether the topic is restored in place: its next records in the cluster are restored ones,
+   * which must not be appended to the copy that they came from.
+   */
   isInPlace(topicId: string): boolean {
     return this.#inPlace.has(topicId)
   }
 
-  /** The topics that finished restores have filled again. */
+  /** The topics that finished restores have written back to the cluster. */
   get refills(): readonly HeldTopic[] {
     return this.#finished.flatMap(({ topics }) => topics)
   }
 
-  /** Offers each of {@link refills} that no other restore reads, and forgets those that `settle` has dealt with. */
+  /**
+   * Calls `settle` for each of {@link refills} that no other restore reads, and removes the topic
+   * from its lease if `settle` returns true.
+   */
   release(settle: (refill: HeldTopic) => boolean): void {
     if (this.#finished.length === 0) return
     for (const hold of this.#finished)
@@ -71,7 +91,7 @@ export class Holds {
     this.read()
   }
 
-  /** One sentence for each unfinished restore of these topics. */
+  /** Returns a note for each unfinished restore of these topics. */
   notes(topics: Iterable<TopicImage>): string[] {
     return [...Map.groupBy([...topics], ({ topicId }) => this.pathOf(topicId))].flatMap(
       ([path, own]) =>

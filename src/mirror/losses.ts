@@ -1,3 +1,8 @@
+/**
+ * Repairs a mirror that has lost records on its own disk, such as a deleted segment file. At the
+ * start of a run, the lost offsets are fetched again if the cluster still has them, and recorded as
+ * lost otherwise.
+ */
 import { join } from 'node:path'
 import { highest, lowest } from '../base/collections/highest.ts'
 import { KafkatsError } from '../base/errors.ts'
@@ -19,14 +24,17 @@ import type { MirrorOrigin } from './folder.ts'
 import { Holds } from './holds.ts'
 import { LostSegments } from './lost-segments.ts'
 
-/** Offsets from `from` on and below `to` that a partition of the mirror is proven to have lost. */
+/**
+ * A range of offsets that a partition of the mirror is proven to have lost. `from` is included, and
+ * `to` is not.
+ */
 export interface MirrorLoss {
   readonly topic: string
   readonly partition: number
   readonly from: bigint
   readonly to: bigint
   readonly where: 'start' | 'between' | 'end'
-  /** The whole log is gone, and may have begun later than `from`. */
+  /** Whether the whole log is gone. It may then have begun later than `from`. */
   readonly isWholeLog: boolean
 }
 
@@ -38,10 +46,11 @@ interface MendOptions extends MirrorOrigin, AccountOptions {
 }
 
 /**
- * Copies again what a closed mirror has lost and the cluster still has, and records the rest. This comes before the logs are
- * loaded, because loading removes the files that prove a loss.
- *
- * Throws BrokerRefusedError and BrokerUnreachableError for a failure that may pass, and PartitionLockedError.
+ * Copies again the records that a closed mirror has lost and the cluster still has, and records the
+ * rest in the state file. Call it before the logs are loaded, because loading removes the files
+ * that prove a loss.
+ * @throws BrokerRefusedError and BrokerUnreachableError for a failure that may be transient, and
+ * PartitionLockedError
  */
 export async function mendLosses(
   losses: readonly MirrorLoss[],
@@ -62,7 +71,8 @@ export async function mendLosses(
         const lost = { partition, firstOffset: range.from, lastOffset: range.to - 1n }
         const message = lostOffsetsText(topic, lost)
         const dir = join(root, nameOf(loss))
-        // The mirror begins a new log after them, which `recover` takes for whole.
+        // `recover` cannot help if the whole log is gone: the mirror begins a new log after the
+        // lost offsets, which `recover` takes for intact.
         const hint = loss.isWholeLog
           ? OLDER_COPY_HINT
           : `"kafkats recover ${shellQuoted(dir)} --from COPY" takes them from another backup`
@@ -94,7 +104,10 @@ function covers(known: LostOffsets, lost: Omit<LostOffsets, 'timestamp'>): boole
 
 type Span = Pick<MirrorLoss, 'from' | 'to'>
 
-/** @returns the parts that stay lost */
+/**
+ * Fetches the part of a loss that the cluster still has.
+ * @returns the ranges that stay lost
+ */
 async function copyAgain(
   loss: MirrorLoss,
   account: Account,
@@ -105,7 +118,8 @@ async function copyAgain(
   if (source === undefined) return [loss]
   const from = lowest(highest(loss.from, source.from), loss.to)
   let to = highest(from, lowest(loss.to, source.to))
-  // The usual fetch continues at the end of a log.
+  // A lost end needs no work here, because the mirror's regular fetch continues at the log end
+  // offset.
   if (from < to && loss.where !== 'end') {
     const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
     const batches = new BatchFetcher(fetcher, source.leader, { startOffset: from, endOffset: to })
@@ -122,7 +136,8 @@ async function copyAgain(
     onNote(
       `the mirror has lost offsets ${from} to ${to - 1n} of ${nameOf(loss)}, and copies them again`,
     )
-  // With --keep 0, the mirror would now remove what the cluster has deleted.
+  // Offsets that the cluster has deleted are no loss with --keep 0, because the mirror would remove
+  // them anyway.
   const isMissed = keepMs > 0 && (!loss.isWholeLog || from === loss.to)
   if (keepMs > 0 && !isMissed) reportKeptLog(loss, from, account, options)
   const deleted = isMissed ? [{ from: loss.from, to: from }] : []
@@ -130,8 +145,9 @@ async function copyAgain(
 }
 
 /**
- * Reports what only a lost log may have had. No offsets are recorded, because no file tells where the log began, and a mirror
- * that began after the deletion has lost nothing.
+ * Reports the records that a wholly lost log may have kept after the cluster deleted or compacted
+ * them. No offsets are recorded, because no file shows where the log began, and a mirror that began
+ * after the deletion has lost nothing.
  */
 function reportKeptLog(
   loss: MirrorLoss,
@@ -150,7 +166,11 @@ function reportKeptLog(
   if (policy?.includes('compact') === true) account.addLoss(compactedAwayLoss(topic, part))
 }
 
-/** The offsets that the cluster has of the same partition. Undefined if it gives none, or if a restore needs the copy as it is. */
+/**
+ * Returns the leader of the same partition in the cluster, and the offsets from its log start to
+ * its high watermark. Returns undefined if the cluster gives none, or if a restore needs the copy
+ * to stay unchanged.
+ */
 async function sourceOf(
   loss: MirrorLoss,
   { cluster, catalog, root, onNote }: MendOptions,

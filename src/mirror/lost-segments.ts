@@ -22,20 +22,26 @@ import {
 /** Kafka's default of `segment.bytes`. */
 const MAX_SEGMENT_BYTES = 1024 ** 3
 
-/** A segment under a name that a loader removes, so that a crash leaves none half written. */
+/**
+ * A segment that is being written. Its file has the suffix `.cleaned`, which a log's loader
+ * removes, so that a crash leaves no half-written segment.
+ */
 interface Draft {
   readonly base: bigint
   readonly file: OpenFile
   bytes: number
 }
 
-/** Writes the cluster's batches into a gap of a closed log. The segments get no indexes, which the next opening builds. */
+/**
+ * Fills a gap in a closed log of a mirror with batches that are fetched from the cluster again:
+ * call `fetch`, and then `place`. The new segments get no indexes, which the next opening builds.
+ */
 export class LostSegments {
   readonly #dir: string
   readonly #gapStart: bigint
   readonly #epochs: readonly EpochEntry[]
   readonly #drafts: Draft[] = []
-  /** The cluster has no records at some of the fetched offsets. */
+  /** Whether the cluster has no records at some of the fetched offsets, as after compaction. */
   skipsOffsets = false
 
   constructor(dir: string, gapStart: bigint) {
@@ -45,8 +51,10 @@ export class LostSegments {
   }
 
   /**
-   * Drafts segments of the batches from `from` on and below `to`, up to the first that is of another history.
-   * @returns the offset up to which the drafts have what the cluster has
+   * Writes the batches from `from` (included) to `to` (excluded) into draft segments. It stops at
+   * the first batch that does not belong to the log's history, because it has another leader epoch
+   * or reaches past `to`.
+   * @returns the offset below which the drafts have all that the cluster has
    */
   async fetch(
     batches: BatchFetcher,
@@ -79,7 +87,10 @@ export class LostSegments {
     return end
   }
 
-  /** After an unclean election, the cluster has other records at the same offsets. */
+  /**
+   * Whether the log had the batch's leader epoch at that offset. After an unclean election, the
+   * cluster has other records at the same offsets.
+   */
   #hadEpochOf({ lastOffset, partitionLeaderEpoch: epoch }: Batch): boolean {
     const listed = this.#epochs.findLast(({ startOffset }) => startOffset <= lastOffset)
     return epoch < 0 || listed === undefined || listed.epoch === epoch
@@ -107,7 +118,8 @@ export class LostSegments {
   place(): void {
     const dir = this.#dir
     const [first] = this.#drafts
-    // A segment that was cut short still has indexes for the offsets that now follow it.
+    // A segment that lost its end still has index entries for the offsets that the new segments
+    // hold.
     const before = segmentBases(fs, dir).findLast((base) => base < this.#gapStart)
     if (before !== undefined && first?.base === this.#gapStart) this.#removeIndexes(before)
     for (const { base, bytes } of this.#drafts) {

@@ -1,3 +1,7 @@
+/**
+ * The entry point of the `mirror` command, which keeps a copy of a cluster in a log directory. It
+ * validates the options, repairs what the directory has lost, and then runs mirror/mirroring.ts.
+ */
 import { readCatalog } from '../client/catalog.ts'
 import { Cluster, type ClusterOptions } from '../client/cluster.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -22,19 +26,24 @@ export interface MirrorResult {
   readonly root: string
   readonly clusterId: string
   readonly partitions: readonly MirroredPartition[]
-  /** How many groups have offsets in the mirror; undefined if the cluster's own topic is copied. */
+  /**
+   * The number of groups that have offsets in the mirror. Undefined if the cluster's
+   * `__consumer_offsets` is copied as a topic.
+   */
   readonly groups: number | undefined
-  /** What this run copied. */
+  /** The number of bytes that this run copied. */
   readonly bytes: number
   /** How long the mirror keeps what the cluster deletes; -1 is forever. */
   readonly keepMs: number
 }
 
 /**
- * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
- * appended, until it is stopped. A later call continues where the directory ends.
- * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError, StorageIoError, and with `once`
- * CorruptBatchError for records that the mirror has lost or missed, and that no run has reported; what was copied stays
+ * Copies partitions of a cluster into a log directory, byte for byte, and keeps copying new records
+ * until it is stopped. It needs only the rights of a consumer. A later call continues where the
+ * directory ends.
+ * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, PartitionLockedError,
+ * StorageIoError, and with `once` CorruptBatchError for records that the mirror has lost or missed,
+ * and that no run has reported; what was copied stays
  */
 export async function mirror(
   target: ClusterOptions,
@@ -42,7 +51,7 @@ export async function mirror(
   options: MirrorOptions = {},
 ): Promise<MirrorResult> {
   const stored = originOf(root)
-  // A mirror that began with Kafka's own topics always has them.
+  // A mirror that began with Kafka's internal topics always copies them.
   const internal = options.internal === true || stored?.internal === true
   const keepMs = options.keepMs ?? defaultKeepMs(root, stored, options)
   if (internal && keepMs > 0) {
@@ -95,7 +104,7 @@ export async function mirror(
   const [failure] = failures
   const loss = once && result !== undefined ? takeLosses(root, { onNote, signal }) : undefined
   if (loss !== undefined) {
-    // A loss goes before a failure, which may last for many runs.
+    // A loss is thrown in preference to a failure, which may last for many runs and would hide it.
     if (failure instanceof Error) onNote(failure.message)
     throw loss
   }
@@ -104,8 +113,9 @@ export async function mirror(
 }
 
 /**
- * A duration is remembered. Zero is not, because only the user may say that a run repeats the cluster's deletions, and no
- * duration suits every disk.
+ * Returns `keepMs` for a run that does not give it: the stored duration if it is above zero, or
+ * zero with `internal`. A stored zero is not reused, because only the user may say that a run
+ * repeats the cluster's deletions. There is no default, because no duration suits every disk.
  */
 function defaultKeepMs(
   root: string,

@@ -1,3 +1,8 @@
+/**
+ * The main loop of the `mirror` command. A `ReplicaFetcher` copies the records in the background,
+ * while this loop refreshes the topics and the groups' offsets, stores the progress, and reports
+ * lasting problems.
+ */
 import { type Catalog, readCatalog } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
 import { clusterError, isOfCluster } from '../client/refusal.ts'
@@ -18,63 +23,81 @@ import type { MirrorCopy } from './partition.ts'
 import type { Selection, TopicChoice } from './selection.ts'
 
 export interface MirrorOptions extends TopicChoice {
-  /** Also Kafka's own topics. */
+  /** Whether Kafka's internal topics are copied too. */
   readonly internal?: boolean | undefined
   /** How long to keep what the cluster has deleted, up to Infinity. It is required unless the last run had a duration, or with `internal`. */
   readonly keepMs?: number | undefined
-  /** The clock of `keepMs`, and of the times that the mirror records. */
+  /** The clock for `keepMs` and for the times that the mirror records. */
   readonly now?: (() => number) | undefined
-  /** End at the high watermarks of the start. */
+  /**
+   * Whether the run ends once it has reached the high watermarks that the partitions had at its
+   * start.
+   */
   readonly once?: boolean | undefined
   readonly bytesPerSecond?: number | undefined
-  /** Ends the mirroring in order. */
+  /** Stops the mirror cleanly. */
   readonly signal?: AbortSignal | undefined
-  /** What an operator should know, one sentence each. */
+  /** Receives notes for the operator, one sentence each. */
   readonly onNote?: ((text: string) => void) | undefined
-  /** Takes the sentences on what the mirror has removed after the cluster, which is routine; `onNote` by default. */
+  /**
+   * Receives the notes on what the mirror has removed because the cluster did, which is no sign of
+   * a problem. Defaults to `onNote`.
+   */
   readonly onRemoval?: ((text: string) => void) | undefined
-  /** Called with all bytes copied so far. */
+  /** Called with the total number of bytes copied so far. */
   readonly onProgress?: ((bytes: number) => void) | undefined
   /** How often topics, settings and groups are read again. */
   readonly refreshMs?: number | undefined
-  /** With `once`: how long a partition may fail; by default as long as the client repeats requests. */
+  /**
+   * How long a partition may keep failing before a run with `once` gives it up. Defaults to the
+   * client's timeout for retries.
+   */
   readonly giveUpMs?: number | undefined
-  /** Tells what an existing mirror has lost. The caller brings it, because the judge of losses belongs to the toolkit. */
+  /**
+   * Returns the offsets that an existing mirror has lost. The caller supplies it, because the code
+   * that finds losses belongs to the toolkit, which the mirror may not import.
+   */
   readonly findLosses?: (() => readonly MirrorLoss[]) | undefined
 }
 
 interface RunOptions extends MirrorOptions {
   readonly keepMs: number
-  /** What the mirror had lost before this run. */
+  /** The offsets that the mirror had lost before this run. */
   readonly losses: readonly MirrorLoss[]
   /** Opens further connections to the cluster. */
   readonly connect: () => Promise<Cluster>
 }
 
 const REFRESH_MS = 30_000
-/** Leaders change in less time. */
+/** How long a failure must last before it is reported. A change of leader takes less time. */
 const REPORT_MS = 10_000
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
 
-/** One run of a mirror. It reads the cluster's topics and groups from time to time, and reports what keeps failing. */
+/** One run of a mirror. */
 export class Mirroring {
   readonly #cluster: Cluster
   readonly #folder: MirrorFolder
   readonly #options: MirrorOptions
   readonly #following: ReplicaFetcher
   readonly #changed = new Condition()
-  /** Undefined if the cluster's own topic of offsets is copied. */
+  /**
+   * The copier of the groups' offsets. Undefined if the cluster's `__consumer_offsets` is copied as
+   * a topic.
+   */
   readonly #commits: CommitCopy | undefined
   readonly #now: () => number
   readonly #deletions: Deletions
   readonly #topics: FollowedTopics
   readonly #comparisons: Comparisons
-  /** When the last refresh began that has read the groups. */
+  /**
+   * The start time of the last refresh that has read the groups. Undefined before the first one.
+   */
   #listedMs: number | undefined
   #refreshFailure: { readonly error: KafkatsError; readonly sinceMs: number } | undefined
+  /** Whether the next refresh is due after a short delay, and not after `refreshMs`. */
   #isStale = false
-  /** The sentences on lasting problems that were noted and still hold. */
+  /** The notes on lasting problems that have been reported and still apply. */
   #reported: ReadonlySet<string> = new Set()
   bytes = 0
 
@@ -146,7 +169,7 @@ export class Mirroring {
     signal?.addEventListener('abort', onAbort)
     const background = BackgroundWork.start({
       logs: this.#folder.logs,
-      // A copy that ends is to be what the cluster has now.
+      // A run with `once` does not compact, so that the copy ends up as what the cluster has.
       config: new BrokerConfig({ 'log.cleaner.enable': String(!once) }),
       readOnly: false,
       reopenFailed: () => undefined,
@@ -173,7 +196,10 @@ export class Mirroring {
     return this.#options.signal?.aborted === true
   }
 
-  /** The cluster answered with its catalog, but a broker that is asked for more may fail meanwhile. */
+  /**
+   * Makes the first refresh. It retries transient errors, because a broker may fail even though the
+   * cluster has just returned its catalog.
+   */
   async #begin(catalog: Catalog): Promise<void> {
     const { giveUpMs = this.#cluster.settings.retryTimeoutMs } = this.#options
     const giveUpAt = Date.now() + giveUpMs
@@ -224,7 +250,11 @@ export class Mirroring {
     }
   }
 
-  /** Whether there is more to do. With `once`, keys are compared after all records are copied, so that retention takes none meanwhile. */
+  /**
+   * Starts the comparisons of keys that are due, and returns whether there is more to do. With
+   * `once`, keys are compared only after all records are copied, so that retention deletes none
+   * meanwhile.
+   */
   #goOn(): boolean {
     const { isOver, isStopped } = this.#following
     if (isStopped) return false
@@ -247,7 +277,7 @@ export class Mirroring {
     const catalog = known ?? (await readCatalog(cluster))
     await this.#topics.update(catalog, { isFirst, mayRepeat })
     this.#record()
-    // Readers of the directory go by its checkpoints.
+    // Readers of the directory rely on its checkpoint files.
     await this.#folder.logs.checkpoint()
 
     if (!isFirst) this.#following.refresh()
@@ -258,7 +288,10 @@ export class Mirroring {
     if (isFirst) this.#following.refresh()
   }
 
-  /** Stores the commits that the copies have reached, and how far the run has come. */
+  /**
+   * Stores the committed offsets that the copies have reached, the deletions seen, and the progress
+   * of the run.
+   */
   #record(): void {
     const { once = false } = this.#options
     const failing = this.#following.failing(REPORT_MS)
@@ -273,11 +306,15 @@ export class Mirroring {
     })
   }
 
-  /** Notes each problem once while it lasts; one that may pass only after some time. */
+  /**
+   * Notes each problem once for as long as it lasts. A partition's failure may be transient, so it
+   * is noted only after `forMs`.
+   */
   #report(forMs: number): void {
     const { error, sinceMs = Infinity } = this.#refreshFailure ?? {}
     const { unreadGroups = [] } = this.#commits ?? {}
-    // A broker that does not answer is one problem of many partitions.
+    // Partitions are grouped by message, because an unresponsive broker makes many of them fail
+    // alike.
     const failing = Map.groupBy([...this.#following.failing(forMs)], ([, { message }]) => message)
     const texts = new Set([
       ...Array.from(failing, ([message, own]) => {
@@ -294,7 +331,8 @@ export class Mirroring {
       ...this.#topics.completeness.notes(),
       ...groupNotes(unreadGroups),
       ...this.#topics.holdNotes(),
-      // With `once`, the first of them ends the run.
+      // With `once`, the first of these errors is thrown at the end of the run, so it needs no
+      // note.
       ...this.#topics
         .leftTopics()
         .slice(Number(this.#options.once === true))

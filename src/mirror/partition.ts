@@ -1,3 +1,7 @@
+/**
+ * Applies fetch responses to one partition of a mirror, and reports the offsets that the cluster
+ * deleted or compacted before they could be copied.
+ */
 import { basename } from 'node:path'
 import { highest } from '../base/collections/highest.ts'
 import { type LeaderRange, PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
@@ -20,35 +24,52 @@ interface MirrorCopyOptions {
   readonly topicId: string
   readonly log: Log
   readonly deletions: Deletions
-  /** Where the log had ended, if the mirror has lost its end. */
+  /** The previous log end offset, if the mirror has lost the end of this log. */
   readonly lostEndOffset: bigint | undefined
-  /** Where the records end that a restore has sent from this copy, if the cluster has deleted them again. */
+  /**
+   * The offset at which the records end that a restore has sent from this copy, if the cluster has
+   * deleted them again.
+   */
   readonly restoredEndOffset: bigint | undefined
   readonly holds: Holds
   readonly now: () => number
   readonly onNote: (text: string) => void
   /** Called with the number of offsets that the copy had, and removed because the cluster has deleted them. */
   readonly onRemoved: (offsetCount: bigint) => void
-  /** Whether the mirror has ever had all of the topic. What was deleted before that is no gap. */
+  /**
+   * Returns whether the mirror has ever had all of the topic. Offsets that were deleted before then
+   * do not count as a gap.
+   */
   readonly wasComplete: () => boolean
   /** Called before the copy skips offsets that the cluster has deleted, and that the mirror has never had. */
   readonly onGap: (firstOffset: bigint, lastOffset: bigint) => void
-  /** Called before the copy skips offsets that the cluster has compacted away, while it has earlier ones. */
+  /** Called before a copy that is not empty skips offsets that the cluster has compacted away. */
   readonly onCleaned: () => void
-  /** Called at most once, if such offsets lie in the end that the mirror has lost. */
+  /**
+   * Called at most once, if compacted offsets lie in the end of the log that the mirror has lost.
+   */
   readonly onCleanedEnd: () => void
   /** Called when the copy first reaches the high watermark. */
   readonly onCaughtUp: () => void
 }
 
-/** A partition of a mirror. Unlike a replica it sets aside what the cluster has lost, and can keep what the cluster deletes. */
+/**
+ * A partition of a mirror. Unlike a follower replica, it saves the records that the cluster has
+ * lost before it truncates them, and it can keep records that the cluster deletes.
+ */
 export class MirrorCopy extends PartitionCopy {
   readonly #options: MirrorCopyOptions
-  /** The oldest high watermark that the copy has not reached, and when the leader told it. */
+  /**
+   * The oldest high watermark that the copy has not reached, and the time at which the leader
+   * reported it.
+   */
   #target: { readonly offset: bigint; readonly seenMs: number } | undefined
-  /** The copy has all that the leader had at this time; undefined until this run has got so far. */
+  /**
+   * The latest time for which the copy has all records that the leader had. Undefined until this
+   * run has caught up once.
+   */
   completeMs: number | undefined
-  /** When this run last found the copy empty. */
+  /** The time at which this run last found the copy empty. */
   emptyMs: number | undefined
   #hasCleanedEnd = false
 
@@ -74,7 +95,9 @@ export class MirrorCopy extends PartitionCopy {
     this.#options = options
   }
 
-  /** Whether a restore reads the copy, so that nothing may be removed. */
+  /**
+   * Whether a restore has a lease on the copy (mirror/holds.ts), so that nothing may be removed.
+   */
   get isHeld(): boolean {
     return this.#options.holds.pathOf(this.topicId) !== undefined
   }
@@ -84,7 +107,7 @@ export class MirrorCopy extends PartitionCopy {
     return this.log.logEndOffset < (this.#options.lostEndOffset ?? 0n)
   }
 
-  /** Whether the copy has reached every high watermark that it was told. */
+  /** Whether the copy has reached every high watermark that the leader has reported. */
   get isAtEnd(): boolean {
     return this.#target === undefined
   }
@@ -137,6 +160,11 @@ export class MirrorCopy extends PartitionCopy {
     return this.#countRemoved(() => super.take({ ...data, logStartOffset: due ?? -1n }))
   }
 
+  /**
+   * Handles a fetch offset outside the leader's log. If the leader's log starts beyond the end of
+   * the copy, the copy either starts over there, as a follower does, or keeps its records and fills
+   * the gap.
+   */
   override outOfRange(range: LeaderRange): void {
     const { log, name } = this
     const { deletions, lostEndOffset, restoredEndOffset, wasComplete, onNote, onGap } =
@@ -147,7 +175,8 @@ export class MirrorCopy extends PartitionCopy {
     if (isBeginning && !this.#keepsRecords) return follow()
     if (isBeginning && !this.isHeld && !isRepartitionTopic(this.topic))
       return this.#beginAgain(range)
-    // Offsets that the mirror has lost were copied once, and are reported as such.
+    // Offsets that the mirror has lost were copied once, so they are reported as a loss and not as
+    // a gap.
     const first = highest(log.logEndOffset, lostEndOffset, restoredEndOffset)
     const isMissed = first < range.logStartOffset
     if (isMissed) onGap(first, range.logStartOffset - 1n)
@@ -159,7 +188,10 @@ export class MirrorCopy extends PartitionCopy {
     }
   }
 
-  /** Retention has overtaken the first run. A copy that begins later has no gap, and the records so far are kept beside it. */
+  /**
+   * Restarts the copy at the leader's log start offset, after retention has overtaken the first
+   * run. The copy then has no gap, and the records so far are kept in a directory beside it.
+   */
   #beginAgain(range: LeaderRange): void {
     const { log, name, topic, topicId } = this
     const aside = copyAside(log.dir, log.dir, { topicId, link: true })
@@ -174,7 +206,8 @@ export class MirrorCopy extends PartitionCopy {
   }
 
   /**
-   * A gap ends at the leader's log start offset, which may lie inside a batch. Then only the rest of that batch is appended.
+   * Appends the rest of a batch that straddles the log end offset. That happens after a gap, which
+   * ends at the leader's log start offset, and that offset may lie inside a batch.
    * @returns the size of the whole batch, or 0 if the records do not begin with such a batch
    */
   #takeEndOfBatch(records: Buffer): number {
@@ -196,7 +229,10 @@ export class MirrorCopy extends PartitionCopy {
   }
 }
 
-/** The offset after the batches that have a record for each offset from `startOffset` on; undefined if all do. */
+/**
+ * Finds the first sign of compaction. Returns the offset after the leading batches that have a
+ * record at every offset from `startOffset` on, or undefined if all batches do.
+ */
 function endOfUncleaned(records: Buffer, startOffset: bigint): bigint | undefined {
   let next = startOffset
   try {

@@ -16,7 +16,11 @@ export class Removals {
     this.#groups.add(group)
   }
 
-  /** @param wereKept the mirror has waited for the time of `--keep` */
+  /**
+   * Returns one note on the removed records and one on the removed offsets of groups, if there are
+   * any.
+   * @param wereKept whether the mirror has waited for the time of `--keep`
+   */
   notes(wereKept: boolean): readonly string[] {
     const why = wereKept
       ? 'because the time of --keep has passed since the cluster did'

@@ -5,8 +5,9 @@ import { batchesIn } from '../records/batches.ts'
 import type { Log } from '../storage/index.ts'
 
 /**
- * Whether fetched records begin with the very record that the log begins with, timestamp included. That shows a restore
- * which has left no hold, such as one from a copy of the mirror. Damage is reported elsewhere, and shows nothing.
+ * Whether the fetched records begin with the same record as the mirror's log, timestamp included.
+ * That reveals a restore that left no lease in the mirror (mirror/holds.ts), such as one from a
+ * copy of the mirror. Damaged batches give false, and are reported elsewhere.
  */
 export function repeatsStart(log: Log, records: Buffer): boolean {
   const isRepeated = (): boolean => {
