@@ -7,7 +7,8 @@ import type { AdminServices } from './services.ts'
 import type { TopicManager } from './topics/topic-manager.ts'
 
 /**
- * Creates the topics that are missing; existing ones stay as they are.
+ * Creates the topics in the `topics` option of a broker or test cluster. A topic that already
+ * exists is left as it is.
  * @throws InvalidArgumentError or InvalidConfigError for a topic that cannot be created
  */
 export function createInitialTopics(
@@ -44,6 +45,7 @@ export function createInitialTopics(
         hint: `give a number from 1 to ${MAX_NEW_PARTITIONS}`,
       })
     }
+    // The result is not needed: this throws if a config is invalid.
     parseLogConfig({ ...config.topicDefaults, ...own })
     const replicas = replicationFactor ?? config.number('default.replication.factor')
     topics.create(name, count, new Map(Object.entries(own)), replicas)

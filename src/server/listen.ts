@@ -1,3 +1,7 @@
+/**
+ * Opens a broker's `Listener` (server/network/listener.ts) with the limits from the broker's
+ * settings, and passes its requests to a dispatcher.
+ */
 import { descriptorShares } from '../storage/index.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { Listener } from './network/listener.ts'
@@ -12,26 +16,30 @@ import type { BrokerOptions } from './broker-options.ts'
 
 export const DEFAULT_HOST = '127.0.0.1'
 export const DEFAULT_PORT = 9092
+/** How long a partly transferred request or response may make no progress. */
 const STALLED_MS = 60_000
-/** What OpenSSL's most frequent reasons mean. */
+/** Advice for OpenSSL's most frequent handshake errors, which is appended to the error's text. */
 const HANDSHAKE_HINTS = [
   [/wrong version number|packet length too long/, '; set its security.protocol to SSL or SASL_SSL'],
   [/unknown ca|certificate unknown|bad certificate/, '; it does not trust the certificate'],
 ] as const
 
-/** A listener, and what answers its clients. */
+/** A listener, and the dispatcher that handles its requests. */
 export interface BoundListener {
   readonly listener: Listener
   readonly dispatcher: RequestDispatcher
 }
 
-/** What the listeners of a broker share: the connections that there may be, in all and from an address, and the memory for requests. */
+/** The limits that all listeners of a broker share: on connections and on request memory. */
 export interface ListenerShares {
+  /** The number of listeners, among which the connection limit is divided equally. */
   readonly count: number
+  /** The number of open connections of each client address, over all listeners. */
   readonly perAddress: Map<string, number>
   readonly budget: RequestMemoryPool
 }
 
+/** Creates the shared limits for a broker with `count` listeners. */
 export function sharesOf(config: BrokerConfig, count: number): ListenerShares {
   const budget = new RequestMemoryPool(config.number('queued.max.request.bytes'), {
     reserveBytes: config.number('socket.request.max.bytes'),
@@ -64,7 +72,7 @@ export async function listen(
     },
     // Both limits can be altered while the broker runs, so they are read for each connection.
     get maxConnections() {
-      // Clients can never take the descriptors that the logs need.
+      // Clients must never use up the file descriptors that the logs need.
       return Math.ceil(Math.min(config.limit('max.connections'), connections - reserved) / count)
     },
     get maxConnectionsPerAddress() {

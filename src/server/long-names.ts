@@ -1,29 +1,43 @@
 /**
- * Of a name that the broker keeps for a client. Kafka allows 32,767 bytes: thousands of such take gigabytes, and V8 hashes a string
- * above 16,383 characters by its length alone, so that each look into a map compares them all.
+ * Limits the length of client-supplied names, such as group and topic names, that the broker keeps
+ * in memory.
+ */
+
+/**
+ * The maximum length of a name that the broker keeps for a client, in characters.
+ *
+ * Kafka allows 32,767 bytes, but thousands of such names take gigabytes. V8 also hashes a string of
+ * more than 16,383 characters by its length alone, so that every map lookup would compare them all.
  */
 export const MAX_NAME_LENGTH = 1024
 
-/** Whether the broker refuses to keep it. */
+/** Whether a name is too long for the broker to keep. */
 export function isLongName(name: string | null): boolean {
   return name !== null && name.length > MAX_NAME_LENGTH
 }
 
-/** Of the topics of one member together, which are hashed in one step. It is three times what a coordinator's batch holds by default. */
+/**
+ * The maximum total length of the topic names that one group member subscribes to. The names are
+ * hashed in one step, without yielding to the event loop. The limit is three times the default size
+ * of a coordinator's batch.
+ */
 export const MAX_SUBSCRIPTION_LENGTH = 3 * 1024 * 1024
 
-/** Whether a consumer group refuses them. */
+/** Whether a subscription is too long for a consumer group to accept. */
 export function isLongSubscription(topics: readonly string[]): boolean {
   return topics.reduce((sum, { length }) => sum + length, 0) > MAX_SUBSCRIPTION_LENGTH
 }
 
-/** What a request keeps of a name while it waits. A long one stays long, and so differs from all that the broker knows. */
+/**
+ * Shortens a name that a waiting request keeps in memory. An overlong name stays one character
+ * above the limit, so that it matches no name that the broker knows.
+ */
 export function keptName(name: string): string {
-  // A slice would keep the whole.
+  // The characters are copied, because a V8 slice would keep the whole string alive.
   return isLongName(name) ? Buffer.from(name.slice(0, MAX_NAME_LENGTH + 1)).toString() : name
 }
 
-/** Whether V8 takes two bytes for each of its characters. */
+/** Whether V8 stores the string with two bytes per character. */
 export function isWide(name: string): boolean {
   return /[\u0100-\uffff]/.test(name)
 }

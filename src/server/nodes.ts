@@ -1,25 +1,32 @@
+/**
+ * Describes the brokers and the leaders of partitions for responses such as Metadata. Handlers use
+ * the `Nodes` interface, so that they work both on a single node and in a cluster.
+ */
 import { ERROR_CODES } from '../base/error-codes.ts'
 import type { MetadataImage, PartitionImage } from '../internal-topics/metadata/image.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
 import type { Endpoint } from './network/listener.ts'
 
-/** What clients learn of a broker. */
+/** A broker as it is described to clients. */
 export interface BrokerNode extends Endpoint {
   readonly nodeId: number
   readonly rack: string | null
-  /** Registered, but out of service. */
+  /** Whether the broker is registered but out of service. */
   readonly isFenced: boolean
 }
 
-/** Which brokers there are, and what they are to a partition. */
+/** The brokers of the cluster, and their roles for each partition. */
 export interface Nodes {
-  /** @param advertised the address that clients of the listener connect to */
+  /**
+   * Returns all registered brokers.
+   * @param advertised the advertised address of the listener that received the request
+   */
   all(advertised: Endpoint): readonly BrokerNode[]
-  /** Where to send what this node refused with NOT_LEADER_OR_FOLLOWER. */
+  /** Returns the current leader, which a NOT_LEADER_OR_FOLLOWER response names to the client. */
   leaderOf(topic: string, partition: number): { leaderId: number; leaderEpoch: number }
-  /** What Metadata and DescribeTopicPartitions report of a partition. */
+  /** Returns a partition's entry in a Metadata or DescribeTopicPartitions response. */
   partitionRow(topic: string, index: number, partition: PartitionImage): MetadataResponsePartition
-  /** Replicas that may lead a partition although they are not in sync (KIP-966). */
+  /** Returns the replicas that may become the leader although they are not in sync (KIP-966). */
   electable(topic: string, index: number): Electable
 }
 
@@ -28,7 +35,7 @@ export interface Electable {
   readonly lastKnownElr: readonly number[]
 }
 
-/** Where clients reach the leaders that an answer names, as far as they are in service. */
+/** Returns the endpoints of the leaders that a response names, except the fenced ones. */
 export function endpointsOf(
   nodes: Nodes,
   leaders: ReadonlySet<number>,
@@ -40,11 +47,14 @@ export function endpointsOf(
 
 const NOBODY: readonly number[] = []
 
-/** The only broker: it leads every partition, or nobody does if its log does not work. */
+/**
+ * The `Nodes` of a broker that runs alone. It leads every partition, except that a partition whose
+ * log is offline has no leader.
+ */
 export class SingleNode implements Nodes {
   readonly #isLed: (topic: string, partition: number) => boolean
   readonly #image: () => MetadataImage
-  /** The replicas of every partition. */
+  /** The cached list `[nodeId]`, which is the replica list of every partition. */
   #own: readonly number[] | undefined
 
   constructor(isLed: (topic: string, partition: number) => boolean, image: () => MetadataImage) {

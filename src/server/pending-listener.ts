@@ -1,10 +1,13 @@
+/**
+ * Binds a broker's listeners before the broker can serve, and queues their requests until it can.
+ */
 import type { BrokerOptions } from './broker-options.ts'
 import { type BoundListener, listen, type ListenerShares, sharesOf } from './listen.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import type { Endpoint } from './network/listener.ts'
 import type { RequestDispatcher } from './network/request-dispatcher.ts'
 
-/** A listener with its name in `listeners`. */
+/** The options of one listener, and its name in the `listeners` setting. */
 export interface NamedListener extends Pick<
   BrokerOptions,
   'advertised' | 'host' | 'port' | 'sasl' | 'tls'
@@ -13,8 +16,9 @@ export interface NamedListener extends Pick<
 }
 
 /**
- * A listener that is bound before the broker can serve, because the registration needs its port or other listeners have
- * yet to be bound. Requests wait until {@link serve} is called.
+ * A listener that is bound before the broker can serve, because the registration with the
+ * controller needs its port, or because other listeners have yet to be bound. Requests wait until
+ * {@link serve} is called.
  */
 export interface PendingListener {
   readonly options: NamedListener

@@ -1,3 +1,7 @@
+/**
+ * Defines the services that request handlers use, and creates those that a single node and a broker
+ * in a cluster have in common.
+ */
 import type { MirroredContent } from './start/kept-mirror.ts'
 import type { Steps } from '../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../storage/index.ts'
@@ -32,19 +36,22 @@ import { withPromptTimers } from './scheduling/test-clock.ts'
 
 /** The parts of the broker that handlers use. */
 export interface BrokerServices {
-  /** Undefined if everybody may do everything. */
+  /** The authorizer, or undefined if every client may do everything. */
   readonly authorizer?: Authorizer | undefined
   readonly config: BrokerConfig
   /** Alters the settings of topics and of the broker. */
   readonly configs: ConfigManager
-  /** Describes them. */
+  /** Describes the settings of topics and of the broker. */
   readonly descriptions: ConfigDescriber
   readonly logs: BrokerLogs
-  /** A request may ask for more replicas than there are brokers; a topic has one replica all the same. */
+  /**
+   * Whether a request may ask for more replicas than there are brokers. The topic still gets one
+   * replica.
+   */
   readonly lenientReplication: boolean
   readonly metadata: MetadataStore
   readonly nodes: Nodes
-  /** This one: its `process.roles`, and the name of its listener. */
+  /** This node's `process.roles`, and the name of its listener. */
   readonly node: { readonly roles: string; readonly listenerName: string }
   readonly topics: TopicManager
   readonly replicas: ReplicaManager
@@ -56,27 +63,36 @@ export interface BrokerServices {
     Partial<Pick<ProducerIdManager, 'reserve'>>
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
-  /** Asked before a transactional batch is appended. */
+  /** Checks with the transaction coordinator before a transactional batch is appended. */
   readonly verification: TransactionVerification
-  /** A mount: nothing may be written. */
+  /** Whether nothing may be written, as with `serve --read-only`. */
   readonly readOnly: boolean
-  /** The directory is a backup, from which clients may delete no copied records or committed offsets. */
+  /**
+   * Whether the log directory is a mirror's backup, from which clients may not delete copied
+   * records or committed offsets.
+   */
   readonly keepsRecords?: boolean
   /**
-   * What such a backup has copied.
+   * The content that the mirror has copied, if the log directory is such a backup.
    * @internal
    */
   readonly mirrored?: MirroredContent | undefined
 }
 
-/** Creates, grows and deletes topics. See `TopicManager`, which does so for a single node. */
+/**
+ * Creates topics, adds partitions and deletes topics. `TopicManager` implements this for a single
+ * node.
+ */
 export interface TopicChanges extends Pick<TopicManager, 'collision'> {
   createInSteps(topic: NewTopic): Steps<TopicImage | undefined>
   addPartitionsInSteps(topic: TopicImage, partitionCount: number, how?: Growth): Steps<boolean>
   deleteInSteps(topic: TopicImage): Steps<boolean>
 }
 
-/** What the handlers of a controller's admin APIs use. A single node has these services, and so has the controller of a test cluster. */
+/**
+ * The services that the handlers of a controller's admin APIs use. A single node has them, and so
+ * has the controller of a test cluster.
+ */
 export interface AdminServices extends Pick<
   BrokerServices,
   'authorizer' | 'config' | 'configs' | 'descriptions' | 'lenientReplication' | 'metadata'
@@ -85,7 +101,7 @@ export interface AdminServices extends Pick<
   readonly mirrored?: MirroredContent | undefined
   readonly logs: Pick<BrokerLogs, 'syncRoot'>
   readonly topics: TopicChanges
-  /** The brokers that can hold replicas. Without it the node itself is the only one. */
+  /** Returns the brokers that can hold replicas. If it is absent, this node is the only broker. */
   readonly brokerIds?: () => readonly number[]
 }
 
@@ -109,15 +125,24 @@ export interface OwnServices extends Pick<
 > {
   /** @internal */
   readonly mirrored?: MirroredContent | undefined
-  /** Those that clients use. */
+  /** The listeners that clients use. */
   readonly listeners: readonly NamedListener[]
-  /** Sends the markers of transactions to other leaders. A single node writes them all itself. */
+  /**
+   * Sends transaction markers to the leaders on other brokers. It is absent on a single node, which
+   * writes all markers itself.
+   */
   readonly writeMarkers?: WriteMarkers
-  /** Finds the coordinator that verifies a transaction. On a single node that is always its own. */
+  /**
+   * Makes the function that asks the right coordinator to verify a transaction. It is absent on a
+   * single node, which always asks its own coordinator.
+   */
   readonly coordinatorOf?: (own: TransactionCoordinator) => CoordinatorQuestion
 }
 
-/** Adds the services that are the same in every broker. The caller starts the two coordinators. */
+/**
+ * Completes the services with those that are the same in every broker. The caller must start the
+ * group coordinator and the transaction coordinator.
+ */
 export function createServices(
   options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
   { listeners, writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: OwnServices,

@@ -1,4 +1,7 @@
-/** The ACLs that an adoption copies, so that its topics stay closed to those who could not use them. */
+/**
+ * Chooses the ACLs that `kafkats adopt` copies along with partitions, so that the adopted topics
+ * stay closed to the users who had no access to them.
+ */
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
@@ -18,11 +21,15 @@ interface Topic {
 }
 
 /**
- * A new log directory gets all ACLs of its one source. Among the topics of others, an ACL for a prefix or for the cluster would
- * give new rights, so there each adopted topic gets its ACLs under its own name, and an existing one only the denials.
+ * Returns the ACLs to add to the destination log directory.
  *
- * @param present the ACLs of the log directory; undefined for a new one
- * @param level its metadata.version
+ * A new log directory gets all ACLs of its sources, if they all have the same list. In any other
+ * case an ACL for a prefix or for the cluster could grant rights on unrelated topics. Each adopted
+ * topic then gets its ACLs under its literal name, and a topic that already existed gets only the
+ * DENY entries.
+ *
+ * @param present the ACLs that the log directory already has; undefined for a new directory
+ * @param level the log directory's `metadata.version`
  * @throws InvalidArgumentError for an ACL that a Kafka of that level would ignore
  */
 export function aclsToAdopt(
@@ -44,6 +51,9 @@ export function aclsToAdopt(
   )
 }
 
+/**
+ * Rewrites the ACLs that match each topic as literal ACLs of that topic, except those in `present`.
+ */
 function narrowed(topics: readonly Topic[], present: readonly Acl[]): Acl[] {
   const known = new Set(present.map(keyOf))
   const added = new Map<string, Acl>()
@@ -57,6 +67,7 @@ function narrowed(topics: readonly Topic[], present: readonly Acl[]): Acl[] {
   return [...added.values()]
 }
 
+/** Returns the ACL list of each distinct source log directory. */
 function listsOf(sources: readonly Source[]): (readonly Acl[])[] {
   return [...new Set(sources.map(({ from }) => from.acls))]
 }
@@ -80,7 +91,7 @@ function keyOf(acl: Acl): string {
   ])
 }
 
-/** A sentence on the ACLs that were copied; none without any. */
+/** Returns a note on the number of copied ACLs, or no note if none were copied. */
 export function aclNotes({ length }: readonly Acl[]): string[] {
   if (length === 0) return []
   const count = length === 1 ? '1 ACL was' : `${length} ACLs were`

@@ -1,3 +1,12 @@
+/**
+ * Does the work of `kafkats adopt`. An adoption copies partition directories (the sources) into a
+ * log directory (the destination), and registers them in its metadata log, so that a broker serves
+ * them.
+ *
+ * It first plans the topics and recovers the logs in memory, as a trial (server/adopt/trial.ts). It
+ * then copies the files under temporary names, renames the copies into place and writes the
+ * metadata. A journal (storage/opening/unfinished.ts) lets a killed adoption be rolled back.
+ */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
@@ -55,29 +64,45 @@ import { plannedLevel, sourceLevel, wantedNode } from './node.ts'
 import { partitionFoldersIn } from '../../internal-topics/placement/directories.ts'
 
 export interface AdoptOptions {
-  /** Settings of all adopted topics, before what is known of them. */
+  /** Configs for all adopted topics. They override the configs that the topics had. */
   readonly config?: ConfigProperties | undefined
-  /** Hard links instead of copies for the logs of closed segments. */
+  /** Whether to hard-link the `.log` files of closed segments instead of copying them. */
   readonly link?: boolean | undefined
-  /** The release of Kafka whose metadata.version a new root gets; default: that of the sources, or else the newest. */
+  /**
+   * The Kafka release whose `metadata.version` a new log directory gets. The default is that of the
+   * sources, or else the newest.
+   */
   readonly releaseVersion?: string | undefined
-  /** The `node.id` of a new root; default: 1. An existing root must have it. */
+  /** The `node.id` of a new log directory, by default 1. An existing one must already have it. */
   readonly nodeId?: number | undefined
-  /** The cluster id of a new root; default: a random one. An existing root must have it. */
+  /**
+   * The cluster id of a new log directory, by default a random one. An existing one must already
+   * have it.
+   */
   readonly clusterId?: string | undefined
-  /** Adopt a partition with a wrong checksum, or without the valid records that recovery removes because they follow damage. */
+  /**
+   * Whether to adopt a partition even if it has a wrong checksum, or if recovery removes valid
+   * records that follow damage.
+   */
   readonly acceptLoss?: boolean | undefined
-  /** Receives what is damaged of the metadata of the partitions, and done without. */
+  /**
+   * Receives notes for the user, such as that the metadata of a source is damaged and was skipped.
+   */
   readonly onNote?: ((text: string) => void) | undefined
-  /** Receives a partition whose log cannot be opened, and the others are adopted. Without it nothing is, and the error is thrown. */
+  /**
+   * Receives each partition whose log cannot be opened, while the others are adopted. Without this
+   * callback the error is thrown, and nothing is adopted.
+   */
   readonly onRefused?: OnRefused | undefined
   /**
-   * Receives what the root will say about access, before anything is written. It may refuse the adoption.
+   * Receives the broker configs and the number of ACLs that the destination will have, before
+   * anything is written. It may throw to refuse the adoption.
    * @internal
    */
   readonly onPlanned?: ((access: StoredAccess) => void) | undefined
   /**
-   * May add empty segments to the copies, whose logs are closed. Until it returns, the adoption is unfinished.
+   * Called after the copies' logs are closed, while the journal still marks the adoption as
+   * unfinished. It may add empty segments to the copies.
    * @internal
    */
   readonly beforeFinish?: ((adoption: Adoption) => void) | undefined
@@ -85,39 +110,44 @@ export interface AdoptOptions {
 
 export interface AdoptedPartition {
   readonly partition: string
+  /** The display path of the source partition directory. */
   readonly from: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** Valid records that the copy lacks, because they followed damage. */
+  /** The number of valid records that the copy lacks, because they followed damage. */
   readonly recordsRemoved: number
-  /** What recovery took from the copy, one sentence each. */
+  /** The data that recovery removed from the copy, one sentence per loss. */
   readonly lost: readonly string[]
 }
 
 export interface AdoptedTopic {
   readonly topic: string
   readonly topicId: string
-  /** The topic was in the root already. */
+  /** Whether the destination already had the topic. */
   readonly existed: boolean
   /** The topic's own configs after the adoption. */
   readonly config: Readonly<Record<string, string>>
-  /** The limits of retention that were turned off, with the values that they had. Null stands for the brokers' default. */
+  /**
+   * The retention limits that were turned off, with their previous values. Null stands for the
+   * brokers' default.
+   */
   readonly retention: FormerRetention
-  /** The settings that it had are unknown. */
+  /** Whether the topic's original configs are unknown. */
   readonly hadUnknownConfig: boolean
 }
 
-/** What a Kafka must match to start on a log directory. */
+/** The settings that a Kafka node must match to start on the destination. */
 export interface AdoptingNode {
   readonly nodeId: number
   readonly clusterId: string
-  /** The oldest release of Kafka that starts on it, as `--release-version` takes it. */
+  /** The oldest Kafka release that starts on the log directory, as `--release-version` takes it. */
   readonly releaseVersion: string
 }
 
+/** The result of an adoption. */
 export interface Adoption {
   readonly root: string
-  /** Absent if nothing was adopted. */
+  /** The identity of the destination. It is absent if nothing was adopted. */
   readonly node?: AdoptingNode
   readonly topics: readonly AdoptedTopic[]
   readonly partitions: readonly AdoptedPartition[]
@@ -125,21 +155,28 @@ export interface Adoption {
 
 interface PlannedTopic extends AdoptedTopic, PlannedConfigs {
   readonly sources: readonly Source[]
-  /** Of a new topic in the cluster that it comes from; 0 if its metadata is not there. */
+  /**
+   * The number of partitions that a new topic had in its source cluster, or 0 if that is unknown.
+   */
   readonly knownPartitions: number
 }
 
 /**
- * Copies partitions into a log directory, which is created if it is missing, and makes topics of them: with ids, leader epochs
- * above those in the logs, checkpoints, and producer ids that are not given out again. The sources are only read. A root
- * of ZooKeeper's time, or of a node of a larger cluster, becomes one of its own like this.
+ * Copies partitions into a log directory, which is created if it is missing, and makes topics of
+ * them. They get topic ids, leader epochs above those in the logs, and checkpoints, and their
+ * producer ids are not handed out again. The sources are only read. This also turns the log
+ * directory of a ZooKeeper-based broker, or of one node of a larger cluster, into that of a single
+ * node.
  *
- * Retention is off for the adopted topics, and the offsets of groups count as committed now, because a broker would delete old ones at once.
+ * Retention is turned off for the adopted topics, and the offsets of groups count as committed at
+ * the time of the adoption, because a broker would otherwise delete old data at once.
  *
- * There is a step for each file that is copied. Nothing is written before the first step ends, and an error thrown into the steps undoes all.
- * @param dirs partition directories
- * @throws LossNotAcceptedError if valid records would go or a batch is damaged, and KafkatsError for a root that cannot be written to, or that has
- * one of the partitions; nothing is changed
+ * The generator yields once for each file that it copies. Nothing is written before the first
+ * yield, and an error that is thrown into the generator undoes everything.
+ * @param dirs the partition directories to adopt
+ * @throws LossNotAcceptedError if valid records would be lost or a batch is damaged, and
+ * KafkatsError if the log directory cannot be written or already has one of the partitions; nothing
+ * is changed
  */
 export function* adoptInSteps(
   fs: FileSystem,
@@ -188,11 +225,12 @@ export function* adoptInSteps(
   let store: KraftMetadataStore | undefined
   try {
     makeDurableDirectory(diskFileSystem, root)
-    // Its metadata log will have the configs and the ACLs of the sources.
+    // Restrict who may read a new log directory, because its metadata log will hold the configs and
+    // the ACLs of the sources.
     if (namesBefore === undefined) new Readers(sources, root).limitDirectory(root)
     const staged = yield* stage(copies, root, topics, link)
     const damage: CopiedDamage[] = []
-    // Links are made without reading the segments, which is what they are for.
+    // Linked segments are not checked, because the point of linking is not to read them.
     for (const source of link ? [] : sources) {
       const log = tried.get(source.name)
       const found = log && (yield* findDamage(source, staged.get(source.name) ?? '', log))
@@ -207,14 +245,15 @@ export function* adoptInSteps(
       onLocked: () => {
         ensureRoom(root, image !== undefined, sources)
         restoreCheckpoints = keepCheckpoints(root)
-        // Opening may cut a copy, as it has done in the trial.
+        // Recovery may cut a copy, as it did in the trial, so the journal must allow those sizes.
         for (const [name, { segments }] of tried)
           for (const { baseOffset, size } of segments)
             copies.allow(name, logFileName(baseOffset), size)
         isPlaced = true
         copies.place()
         mergeCheckpoints(root, sources)
-        // The copies of logs that were not closed need recovery, and the marker is for all logs of the root.
+        // Copies of logs that were not closed cleanly need recovery, and the one marker covers all
+        // logs of the log directory.
         if (sources.some(({ from }) => !from.wasClosed)) {
           diskFileSystem.remove(join(root, CLEAN_SHUTDOWN_NAME))
           diskFileSystem.syncDirectory(root)
@@ -270,7 +309,10 @@ export function* adoptInSteps(
   }
 }
 
-/** Copies the files of the sources. @returns where each copy is until it gets its name */
+/**
+ * Copies the files of the sources into temporary directories, which are later renamed into place.
+ * @returns the temporary directory of each copy, by `topic-partition`
+ */
 function* stage(
   copies: NewPartitions,
   root: string,
@@ -294,7 +336,10 @@ function* stage(
   return staged
 }
 
-/** Lists the sizes that a batch can give the active segment or a new one. */
+/**
+ * Journals the sizes that the active segment, or a newly rolled one, can have after a batch of
+ * `bytes` is appended.
+ */
 function allowAppend(copies: NewPartitions, log: Log, bytes: number): void {
   const { baseOffset = 0n, size = 0 } = log.segments.at(-1) ?? {}
   copies.allow(log.dir, logFileName(baseOffset), size + bytes)
@@ -302,7 +347,11 @@ function allowAppend(copies: NewPartitions, log: Log, bytes: number): void {
   copies.writeList()
 }
 
-/** Without metadata the highest partition gives the count, and a gap below it shows that the sources are not the whole topic. */
+/**
+ * Returns a warning about topics whose partition count is a guess. Without metadata, the highest
+ * adopted partition gives the count, and a gap below it shows that the sources are not the whole
+ * topic.
+ */
 function guessedCountNotes(topics: readonly PlannedTopic[], image: MetadataImage): string[] {
   const partial = topics.flatMap(({ topic, hadUnknownConfig, sources }) => {
     const count = image.topics.get(topic)?.partitions.length ?? 0
@@ -316,7 +365,11 @@ function guessedCountNotes(topics: readonly PlannedTopic[], image: MetadataImage
   ]
 }
 
-/** @param namesBefore undefined if the directory itself is new */
+/**
+ * Removes everything that a failed adoption has created in the log directory.
+ * @param namesBefore the directory's entries before the adoption; undefined if the directory itself
+ * is new
+ */
 function removeNew(root: string, namesBefore: ReadonlySet<string> | undefined): void {
   if (namesBefore === undefined) return tryRemoveTree(diskFileSystem, root)
   for (const name of readdirSync(root)) {
@@ -324,7 +377,11 @@ function removeNew(root: string, namesBefore: ReadonlySet<string> | undefined): 
   }
 }
 
-/** @throws InvalidArgumentError for a directory whose records would get into another topic */
+/**
+ * Checks that a source's topic id does not belong to a topic of another name than its directory
+ * has.
+ * @throws InvalidArgumentError if it does, because the records would get into the wrong topic
+ */
 function ensureOwnTopic(
   { dir, topic, topicId, from }: Source,
   root: string,
@@ -394,7 +451,7 @@ function planTopics(
   return Array.from(byTopic, ([topic, of]) => {
     const existing = image?.topics.get(topic)
     const count = Math.max(partitionsBefore(topic, of), ...of.map(({ partition }) => partition + 1))
-    // An adoption that was taken back may have left the topic empty.
+    // An adoption that was rolled back may have left the topic without records.
     const fits = existing?.partitions.length === count && !isUsed(root, topic, image)
     if (existing !== undefined && topic.startsWith('__') && !fits) {
       throw new InvalidArgumentError(`the log directory already has ${topic}`, {
@@ -404,7 +461,7 @@ function planTopics(
     const found = of.find(({ topicId }) => topicId !== undefined)?.topicId
     const isFree = found !== undefined && !taken.has(found)
     const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
-    // One of two topics with the same id is a copy, and gets one of its own.
+    // If two topics have the same id, the second is a copy and gets a new id.
     taken.add(topicId)
     return {
       topic,
@@ -418,8 +475,11 @@ function planTopics(
 }
 
 /**
- * How many partitions a topic had in its cluster, of which a node may have held only some: keys must stay in their partitions. Who takes
- * only some of those in a directory gets no more. 0 if it is not known.
+ * Returns how many partitions a topic had in its source cluster, of which one node may have held
+ * only some. The adopted topic keeps that count, so that keys stay in their partitions.
+ *
+ * Returns 0 if the count is unknown, or if the user adopts only some of the partitions that the
+ * source holds. The topic then gets no extra partitions.
  */
 function partitionsBefore(topic: string, sources: readonly Source[]): number {
   const roots = [...new Set(sources.map(({ from }) => from))]
@@ -428,7 +488,11 @@ function partitionsBefore(topic: string, sources: readonly Source[]): number {
   return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
 
-/** @throws InvalidArgumentError if the root has records of one of the partitions, or partitions without metadata */
+/**
+ * Checks that the destination can take the sources.
+ * @throws InvalidArgumentError if it has records of one of the partitions, or has partitions but no
+ * metadata
+ */
 function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source[]): void {
   const folders = existsSync(root)
     ? partitionFoldersIn(diskFileSystem, root).filter(isLivePartitionFolder)
@@ -471,7 +535,9 @@ function hasRecords(dir: string): boolean {
   return existsSync(dir) && readdirSync(dir).some(isFilled)
 }
 
-/** @returns what brings back the checkpoints that were there */
+/**
+ * Saves the contents of the log directory's checkpoints, and returns a function that restores them.
+ */
 function keepCheckpoints(root: string): () => void {
   const before = CHECKPOINTS.map((name) => {
     const path = join(root, name)

@@ -1,4 +1,7 @@
-/** The configs that the topics of an adoption get. */
+/**
+ * Decides which configs a topic gets when `kafkats adopt` copies its partitions into a log
+ * directory.
+ */
 import type { InvalidArgumentError } from '../../base/errors.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { compactionOf } from '../../internal-topics/placement/compaction.ts'
@@ -18,11 +21,20 @@ import type { Source } from './source.ts'
 export interface PlannedConfigs {
   /** The topic's own configs after the adoption. */
   readonly config: ConfigProperties
+  /** The retention limits that are turned off, with their previous values. */
   readonly retention: FormerRetention
+  /** Whether the topic is new, and no source has metadata with its configs. */
   readonly hadUnknownConfig: boolean
-  /** The topic is compacted without the user's word, and its source is not known to be. The cleaner removes records without a key. */
+  /**
+   * Whether the records must be checked for keys, because the cleaner removes records without one.
+   * That is the case if the topic will be compacted although the user did not ask for it and the
+   * source is not known to be compacted.
+   */
   readonly needsKeys: boolean
-  /** The refusal of a given config, if the topic has records. */
+  /**
+   * The error to throw if the topic already has records, because a given config could remove some
+   * of them. Undefined if the configs are safe.
+   */
   readonly removing: InvalidArgumentError | undefined
 }
 
@@ -34,9 +46,9 @@ export interface ConfigOptions {
 const TIERING = /^(remote|local\.retention)\./
 
 /**
- * A new topic gets the configs of its source, and an existing one keeps its own. Those that the user gave go before both, and
- * retention is turned off.
- * @param image the metadata of the log directory; undefined for a new one
+ * Plans the configs of one topic. A new topic gets the configs of its source, and an existing one
+ * keeps its own. The user's configs override both, and retention is turned off.
+ * @param image the metadata of the destination; undefined for a new log directory
  */
 export function planConfigs(
   topic: string,
@@ -59,7 +71,8 @@ export function planConfigs(
     ? Object.fromEntries(image.topicConfigs.get(topic) ?? [])
     : copiedConfigs(layers, policy ?? (hasPolicy(defaults, 'compact') ? 'delete' : undefined))
   const before = { ...defaults, ...own }
-  // Only the topic's own value is sure to hold, because a default may be changed for other topics.
+  // Retention is turned off in the topic's own configs, because a broker default may later be
+  // changed for other topics.
   const off = retentionOff({ [POLICY]: before[POLICY] ?? 'delete', ...own, ...given }, given)
   const config = { ...own, ...given, ...off }
   parseLogConfig(existed ? given : config)
@@ -89,9 +102,10 @@ function defaultsIn(image: MetadataImage | undefined): ConfigProperties {
 }
 
 /**
- * The configs that a topic had; undefined if no metadata knows it. A deleted topic is found by its
- * id, because a later one may have its name. An adoption asks the image and not the node, because
- * it also takes the readable part of a damaged metadata log.
+ * Returns the topic, broker and cluster configs that applied to a topic at its source, or undefined
+ * if no source has metadata for it. A deleted topic is found by its id, because a later topic may
+ * have its name. This reads the image instead of asking a `NodeLayout`, because an adoption also
+ * uses the readable part of a damaged metadata log.
  */
 function layersOf(topic: string, sources: readonly Source[]): ConfigLayers | undefined {
   for (const {

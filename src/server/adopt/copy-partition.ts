@@ -1,3 +1,7 @@
+/**
+ * Copies the files of a partition directory, for an adoption or for any other caller that needs a
+ * durable copy under a temporary name.
+ */
 import { linkSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
@@ -23,20 +27,26 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 
 interface CopyOptions {
   readonly topicId: string
-  /** The logs of closed segments become hard links, where the file system has them. */
+  /** Whether to hard-link the `.log` files of closed segments, where the file system allows it. */
   readonly link: boolean
-  /** Leave out segments with a lower base offset. */
+  /** The lowest base offset of a segment to copy. By default all segments are copied. */
   readonly fromSegment?: bigint
 }
 
-/** Copies a partition into a directory beside `to` that every broker leaves alone. @returns its path */
+/**
+ * Copies a partition into a `-stray` directory beside `to`, which no broker serves.
+ * @returns the path of that directory
+ */
 export function copyAside(from: string, to: string, options: CopyOptions): string {
   const aside = join(dirname(to), asideName(basename(to), randomUuid(), STRAY_FOLDER_SUFFIX))
   runToCompletion(copyFiles(diskFileSystem, from, aside, options))
   return aside
 }
 
-/** Copies the files of a partition, durably and with their times, and gives the copy a topic id. Each file is a step. */
+/**
+ * Copies the files of a partition durably and with their modification times, and writes
+ * `partition.metadata` with the topic id. Yields before each file.
+ */
 export function* copyFiles(
   fs: FileSystem,
   from: string,
@@ -59,7 +69,8 @@ export function* copyFiles(
       continue
     copyFile(fs, join(from, name), join(aside, name))
   }
-  // Earlier epochs, as tiered storage keeps them, would look like those of a lost segment.
+  // Drop the leader epochs before the first segment, which a tiered partition keeps. In the copy
+  // they would look like the epochs of a lost segment.
   const [firstBase = 0n] = segmentBases(SwapView.over(fs, aside), aside)
   const epochs = join(aside, LEADER_EPOCH_CHECKPOINT_NAME)
   const [first] = knownEpochs(fs, aside)
@@ -72,7 +83,10 @@ export function* copyFiles(
   fs.syncDirectory(aside)
 }
 
-/** What an opening would remove stays behind, and so do locks and what kafkats keeps. */
+/**
+ * Whether a file belongs in the copy. Temporary files that opening the log would remove do not, nor
+ * do locks and kafkats' own files.
+ */
 export function isPartOfLog(name: string): boolean {
   if (name === LEADER_EPOCH_CHECKPOINT_NAME) return true
   const parsed = parseFileName(name)
@@ -83,12 +97,15 @@ export function isPartOfLog(name: string): boolean {
 function copyFile(fs: FileSystem, from: string, to: string): void {
   fs.copy(from, to)
   closeAfter(fs.open(to, 'read-write'), (file) => file.sync())
-  // Retention goes by the time of the last change if records have none.
+  // Retention uses the modification time if the records have no timestamps.
   const stat = fs.stat(from)
   if (stat !== undefined) fs.setModified(to, stat.mtimeMs)
 }
 
-/** False if the two directories are on different file systems, or theirs has no links. */
+/**
+ * Makes a hard link. Returns false if that fails, as it does across file systems or on one without
+ * links.
+ */
 function tryLink(from: string, to: string): boolean {
   try {
     linkSync(from, to)

@@ -1,4 +1,7 @@
-/** The ids and the release of the log directory that an adoption writes. */
+/**
+ * Decides the node id, the cluster id and the `metadata.version` of the log directory into which
+ * `kafkats adopt` copies partitions.
+ */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
@@ -16,7 +19,10 @@ import type { Source } from './source.ts'
 
 type WantedNode = Pick<MetadataPlanOptions, 'nodeId' | 'clusterId' | 'level'>
 
-/** @throws InvalidArgumentError for an id or a release that no Kafka has */
+/**
+ * Validates the ids that the user gave, and converts the release to a level of `metadata.version`.
+ * @throws InvalidArgumentError for an id or a release that Kafka does not allow
+ */
 export function wantedNode(
   options: Omit<WantedNode, 'level'> & { readonly releaseVersion?: string | undefined },
 ): WantedNode {
@@ -34,7 +40,7 @@ export function wantedNode(
 }
 
 /**
- * The level of metadata.version that a log directory has or gets.
+ * Returns the level of `metadata.version` that a log directory has, or will get if it is new.
  * @throws as {@link planMetadata}, and InvalidArgumentError for a directory of another cluster
  */
 export function plannedLevel(root: string, wanted: WantedNode): number {
@@ -47,8 +53,9 @@ export function plannedLevel(root: string, wanted: WantedNode): number {
 }
 
 /**
- * The level of metadata.version of the sources, so that their own Kafka starts on a new log directory. Undefined for one that is
- * formatted already, and unless a source has a level that can be written.
+ * Returns the lowest `metadata.version` level of the sources, so that the Kafka which wrote them
+ * can start on the new log directory. Returns undefined if the destination is already formatted, or
+ * if no source has a level that kafkats can write.
  */
 export function sourceLevel(root: string, sources: readonly Source[]): number | undefined {
   if (existsSync(join(root, META_PROPERTIES_NAME))) return undefined

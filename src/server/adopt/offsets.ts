@@ -6,14 +6,16 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { Log } from '../../storage/index.ts'
 import { latestEpochIn } from '../metadata/registration.ts'
 
-/** A batch ends once it has this size, or half of what its log takes. */
+/**
+ * The size at which a batch is closed, unless half of the log's batch or segment limit is lower.
+ */
 const BATCH_BYTES = 16_384
 
 /**
- * Lets the offsets in an adopted partition of `__consumer_offsets` count as committed now. A broker would remove those of an old
- * backup at its first check.
- * @param level of metadata.version
- * @param beforeAppend is told the size of each batch
+ * Commits the offsets in an adopted partition of `__consumer_offsets` again, with `now` as their
+ * commit time. A broker would otherwise expire the offsets of an old backup at its first check.
+ * @param level the level of `metadata.version`
+ * @param beforeAppend called with the size of each batch before it is appended
  */
 export function* renewOffsets(
   log: Log,
@@ -22,7 +24,8 @@ export function* renewOffsets(
   beforeAppend: (bytes: number) => void,
 ): Steps<void> {
   const replay = new GroupReplay()
-  // The user has accepted any damage by now, and a coordinator checks no checksums either.
+  // Checksums are not verified: the user has accepted any damage by this point, and a coordinator
+  // does not verify them either.
   const isRead = ifIntact(() => {
     for (const batch of log.uncheckedBatches()) replay.add(log.partition, batch)
     return true

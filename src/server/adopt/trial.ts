@@ -1,3 +1,8 @@
+/**
+ * Rehearses the recovery that `kafkats adopt` will run, in a trial, which keeps all changes in
+ * memory (storage/opening/trial.ts). The trial yields a permit, which allows the real run only the
+ * cuts that the trial has shown (storage/opening/permit.ts).
+ */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
@@ -30,15 +35,15 @@ export interface TrialOptions {
   readonly configOf: (topic: string) => ConfigProperties
   /** The topics whose records must have keys. */
   readonly keyed: ReadonlySet<string>
-  /** Valid records may go because they follow damage. */
+  /** Whether recovery may remove valid records that follow damage. */
   readonly acceptLoss: boolean
   /** Receives a partition whose log cannot be opened. */
   readonly onRefused: OnRefused | undefined
 }
 
-/** A partition as its copy will be when it has been opened. */
+/** The state that the copy of a partition will have after it has been opened and recovered. */
 export interface TriedLog {
-  /** How many valid records it will lack. */
+  /** The number of valid records that recovery will remove. */
   readonly records: number
   readonly segments: readonly { readonly baseOffset: bigint; readonly size: number }[]
   readonly logStartOffset: bigint
@@ -46,10 +51,12 @@ export interface TriedLog {
 }
 
 /**
- * Opens in memory all logs that the adoption recovers, those to be adopted and those that the root has, so that nothing is written
- * if it would lose records.
- * @returns the copies by `topic-partition`, without the refused partitions, and the permit to open the root with them
- * @throws LossNotAcceptedError, and without `onRefused` what `Log.open` throws for a partition that is to be adopted
+ * Opens in memory every log that the adoption recovers: the sources, and the logs that the
+ * destination already has. An adoption that would lose records is thus refused before anything is
+ * written.
+ * @returns the state of each copy by `topic-partition`, without the refused partitions, and the
+ * permit to open the destination with the copies in it
+ * @throws LossNotAcceptedError, and the error of `Log.open` for a source if there is no `onRefused`
  */
 export function tryLogs(
   sources: readonly Source[],
@@ -97,7 +104,7 @@ function tryLog(
   options: { readonly config: ConfigProperties; readonly cleanShutdown: boolean },
   needsKeys: boolean,
 ): TriedLog & { readonly lacksKeys: boolean; readonly result: TrialResult } {
-  // Each copy is checked whole before it is adopted.
+  // The last batch needs no check here, because each copy is checked in full before it is adopted.
   const trial = new Trial(below, { endCheck: 'none' })
   const { fs, permit } = trial
   for (const file of fs.list(dir)) {
@@ -115,7 +122,8 @@ function tryLog(
     }),
   )
   try {
-    // The command has asked the toolkit about lost offsets.
+    // No evidence of lost offsets is passed, because the `adopt` command has already checked for
+    // them.
     const result = trial.judge(NO_EVIDENCE)
     return {
       result,
@@ -137,7 +145,11 @@ function hasKeylessRecord(log: Log): boolean {
   return false
 }
 
-/** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too, and so are damaged ones. */
+/**
+ * Opens the destination's own logs in a trial. They are recovered if they are damaged, if the
+ * destination was not closed cleanly, or if a source was not, because the adoption then removes the
+ * clean shutdown marker.
+ */
 function tryRoot(root: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
   const trial = new Trial(diskFileSystem, { endCheck: 'none' })
   if (existsSync(root)) {

@@ -1,3 +1,7 @@
+/**
+ * Cleans up after a `kafkats adopt` that was killed. Such a run leaves a journal in the log
+ * directory, which names the partitions that it was writing (storage/opening/unfinished.ts).
+ */
 import { createHash } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { keepRegistered } from '../../internal-topics/placement/keep-registered.ts'
@@ -11,8 +15,9 @@ import {
 } from '../../storage/index.ts'
 
 /**
- * Takes back an adoption that was killed, if this one has all its partitions.
- * Throws NotAPartitionError if other work in the log directory is unfinished.
+ * Rolls back a killed adoption, if all its partitions are among `names`, which the new adoption
+ * will copy again.
+ * @throws NotAPartitionError if other work in the log directory is unfinished
  */
 export function beginAgain(root: string, names: ReadonlySet<string>): void {
   for (const work of unfinishedIn(fs, resolve(root))) {
@@ -24,7 +29,10 @@ export function beginAgain(root: string, names: ReadonlySet<string>): void {
   refuseUnfinishedRoot(fs, root)
 }
 
-/** Where releases up to 0.7.0 have staged the copy of a partition, and have left it if they were killed. */
+/**
+ * Returns the directory in which kafkats 0.7.0 and earlier stage the copy of a partition. A killed
+ * run of such a release leaves it behind.
+ */
 export function formerStagingOf(root: string, name: string): string {
   const id = createHash('sha256').update(name).digest().toString('base64url', 0, 16)
   return join(root, asideName(name, id, STRAY_FOLDER_SUFFIX))

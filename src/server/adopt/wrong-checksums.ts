@@ -1,4 +1,8 @@
-/** Opening a log checks only what follows its recovery point, so a copy has the earlier damage of its source. */
+/**
+ * Finds damaged batches in the copies that `kafkats adopt` has made. Opening a log checks only the
+ * batches after its recovery point, so a copy would silently inherit earlier damage from its
+ * source.
+ */
 import { dirname, join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { LossNotAcceptedError } from '../../base/errors.ts'
@@ -13,13 +17,16 @@ import type { TriedLog } from './trial.ts'
 /** The first damaged batch of a copy. */
 export interface CopiedDamage {
   readonly source: Source
-  /** The name of its segment's file. */
+  /** The file name of the segment that holds the batch. */
   readonly segment: string
-  /** The offsets from there to the log end, at which a consumer does not arrive. */
+  /** The number of offsets from the damaged batch to the log end, which a consumer cannot reach. */
   readonly records: bigint
 }
 
-/** Reads what recovery will keep of the copy in `dir`. Each segment is a step. */
+/**
+ * Verifies the checksums of the batches that recovery will keep of the copy in `dir`, and returns
+ * the first damage, if any. Yields before each segment.
+ */
 export function* findDamage(
   source: Source,
   dir: string,
@@ -29,7 +36,8 @@ export function* findDamage(
   for (const { baseOffset, size } of segments) {
     yield
     const segment = logFileName(baseOffset)
-    // Recovery makes the first segment of an empty log, and the parts of one that has too many offsets.
+    // A segment may not exist yet: recovery creates the first segment of an empty log, and the
+    // parts of a segment that it splits because its offsets overflow.
     if (size === 0 || !fs.exists(join(dir, segment))) continue
     const file = fs.open(join(dir, segment), 'read')
     const scanner = new BatchScanner(file, { read: 'buffered', end: Math.min(size, file.size()) })
@@ -37,7 +45,7 @@ export function* findDamage(
     try {
       const isIntact = ifIntact(() => {
         for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-          // Consumers begin after the batches that were deleted.
+          // Consumers never read the batches before the log start offset.
           if (batch.lastOffset < logStartOffset) continue
           if (scanner.computeCrc(batch) !== batch.crc) return false
           next = batch.lastOffset + 1n
@@ -70,7 +78,7 @@ export function ensureNoDamage(damage: readonly CopiedDamage[]): void {
   )
 }
 
-/** For damage that was accepted. */
+/** Returns the note about damage that the user has accepted with `--accept-loss`. */
 export function damageNote({ source, segment }: CopiedDamage, root: string): string {
   const dir = join(root, source.name)
   return `${segment} is damaged in ${dir}, as it is in the source; "kafkats verify ${shellQuoted(dir)}" names the batches and the repair`

@@ -1,3 +1,8 @@
+/**
+ * The definitions of the broker's settings, for describing and validating them. They are built from
+ * the rows in server/config/broker-settings.ts and from the broker-level names of the topic
+ * configs.
+ */
 import { strict as assert } from 'node:assert'
 import { InvalidConfigError } from '../../base/errors.ts'
 import {
@@ -12,11 +17,17 @@ import { KAFKA_BASE_SETTINGS } from '../../internal-topics/configs/kafka-broker-
 
 /** A setting of the broker. */
 export interface BrokerConfigKey extends ConfigKey {
-  /** May be altered while the broker runs. Kafka: core/server/DynamicBrokerConfig.scala */
+  /**
+   * Whether the setting may be altered while the broker runs. Kafka:
+   * core/server/DynamicBrokerConfig.scala
+   */
   readonly isDynamic: boolean
 }
 
-/** Null in Kafka if the same setting in other units has the default. */
+/**
+ * The settings whose default is null in Kafka, because a synonym, such as `log.roll.hours`, has the
+ * default.
+ */
 const WITHOUT_DEFAULT = new Set([
   'log.roll.ms',
   'log.roll.jitter.ms',
@@ -52,23 +63,27 @@ function topicDefaults(): [string, BrokerConfigKey][] {
     const { type, documentation } = key
     const isWithout = WITHOUT_DEFAULT.has(name)
     const defaultValue = isWithout ? null : key.defaultValue
-    // Kafka checks the sign of these only when it uses them.
+    // Kafka checks the sign of the settings in `WITHOUT_DEFAULT` only when it uses them.
     const check = isWithout ? (type === 'LONG' ? atLeast(-1) : undefined) : key.check
     return [[name, { type, defaultValue, documentation, isDynamic: true, check }]]
   })
 }
 
+/** The broker-level names of each topic config that has several, in order of precedence. */
 const CHAINS: readonly (readonly string[])[] = [...TOPIC_CONFIGS.values()]
   .map(({ synonyms }) => synonyms)
   .filter(({ length }) => length > 1)
 
-/** A setting's name and its names in other units, in order of precedence. */
+/** Returns a setting's name and its synonyms in other units, in order of precedence. */
 export function brokerSynonyms(name: string): readonly string[] {
   const chain = CHAINS.find((names) => names.includes(name))
   return chain === undefined || name === 'log.flush.scheduler.interval.ms' ? [name] : chain
 }
 
-/** @throws InvalidConfigError for the first value that its setting does not take, in Kafka's words */
+/**
+ * Validates the values of the known settings, and ignores unknown names.
+ * @throws InvalidConfigError with Kafka's message, for the first invalid value
+ */
 export function checkBrokerSettings(given: ReadonlyMap<string, string>): void {
   for (const [name, text] of given) {
     const key = BROKER_CONFIGS.get(name)

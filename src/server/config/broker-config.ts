@@ -8,7 +8,10 @@ import {
   isBrokerSetting,
 } from './broker-settings.ts'
 
-/** In other units than the topic's setting, the finer first; used if the exact one is not set. */
+/**
+ * The settings that stand in for a setting in milliseconds if that is not set, with the factor that
+ * converts them. Of two such settings, the one in the finer unit comes first and wins.
+ */
 const OTHER_UNITS: Readonly<Record<string, readonly [to: string, factor: bigint]>> = {
   'log.retention.minutes': ['log.retention.ms', 60_000n],
   'log.retention.hours': ['log.retention.ms', 3_600_000n],
@@ -17,12 +20,15 @@ const OTHER_UNITS: Readonly<Record<string, readonly [to: string, factor: bigint]
   'log.flush.scheduler.interval.ms': ['log.flush.interval.ms', 1n],
 }
 
-/** Whether the broker has a use for a setting of Kafka's brokers. */
+/** Whether kafkats uses the Kafka broker setting of this name. */
 export function isServed(name: string): boolean {
   return isBrokerSetting(name) || Object.hasOwn(TOPIC_SYNONYMS, exactName(name))
 }
 
-/** Settings of which `stronger` go before `given`, also if they are in other units. */
+/**
+ * Merges two sets of settings. A setting in `stronger` replaces that in `given`, even if they are
+ * in different units, such as `log.retention.hours` and `log.retention.ms`.
+ */
 export function overridden(given: ConfigProperties, stronger: ConfigProperties): ConfigProperties {
   const same = (name: string): string => {
     const isSameUnit = !Object.hasOwn(OTHER_UNITS, name) || OTHER_UNITS[name]?.[1] === 1n
@@ -33,29 +39,40 @@ export function overridden(given: ConfigProperties, stronger: ConfigProperties):
   return { ...Object.fromEntries(left), ...stronger }
 }
 
-/** Settings that were altered while a broker ran, by its own names. */
+/** The settings that were altered while the broker ran, under their broker-level names. */
 type Dynamic = ReadonlyMap<string, string>
 const NONE: Dynamic = new Map()
 
-/** The broker's settings: what was altered while it ran, what was given, else the defaults. */
+/**
+ * The broker's settings. A dynamic value, which was altered while the broker ran, takes precedence
+ * over the value that the broker was started with, and that over the default.
+ */
 export class BrokerConfig {
-  /** A number may be padded to 32 KB. */
+  /**
+   * The parsed value of each numeric setting. It is cached because the text may be padded to 32 KB.
+   */
   readonly #numbers = new Map<string, { readonly text: string; readonly value: number }>()
-  /** What was given to the broker when it was started, by Kafka's broker names. */
+  /** The settings that the broker was started with, under Kafka's broker-level names. */
   readonly given: ReadonlyMap<string, string>
-  /** False for a mirror: its logs expire only by their topics' own configs. */
+  /**
+   * Whether the broker's default retention applies to topics. It is false for a mirror, whose logs
+   * expire only by their topics' own configs.
+   */
   appliesDefaultRetention = true
+  /** The settings in `given`, with hours and minutes also converted to milliseconds. */
   readonly #values: ReadonlyMap<string, string>
+  /** The topic defaults that follow from `given`, under the topic-level names. */
   readonly #givenDefaults: ConfigProperties
   readonly #ownDefaults: ConfigProperties
   #dynamic: () => Dynamic = () => NONE
+  /** The dynamic settings from which the cached `#defaults` were computed. */
   #defaultsOf: Dynamic | undefined
   #defaults: ConfigProperties = {}
   #maxBatch: { readonly of: Dynamic; readonly bytes: number } | undefined
 
   /**
-   * @param given by Kafka's broker names
-   * @param topicDefaults by Kafka's topic names; they take precedence over `given`
+   * @param given settings under Kafka's broker-level names
+   * @param topicDefaults settings under the topic-level names, which take precedence over `given`
    */
   constructor(given: ConfigProperties = {}, topicDefaults: ConfigProperties = {}) {
     this.given = new Map(Object.entries(given))
@@ -64,12 +81,15 @@ export class BrokerConfig {
     this.#ownDefaults = topicDefaults
   }
 
-  /** Lets what is altered while the broker runs go before what it was started with. */
+  /**
+   * Sets the source of the dynamic settings. It must return a new map whenever they change, because
+   * derived values are cached by the map's identity.
+   */
   useDynamic(dynamic: () => Dynamic): void {
     this.#dynamic = dynamic
   }
 
-  /** Defaults of topics, by the topics' names for them. */
+  /** The effective defaults of topics, under the topic-level names. */
   get topicDefaults(): ConfigProperties {
     const dynamic = this.#dynamic()
     if (this.#defaultsOf !== dynamic) {
@@ -84,8 +104,9 @@ export class BrokerConfig {
   }
 
   /**
-   * The largest batch that a client may append, whatever its topic allows: the event loop writes it in one call. Without
-   * `kafkats.max.batch.bytes` it is as large as the default of topics with which the broker was started, at least.
+   * The size of the largest batch that a client may append, whatever its topic allows. The limit
+   * exists because the event loop writes a batch in one call. Unless `kafkats.max.batch.bytes` is
+   * given, it is at least the default `max.message.bytes` with which the broker was started.
    */
   get maxBatchBytes(): number {
     const dynamic = this.#dynamic()
@@ -100,12 +121,17 @@ export class BrokerConfig {
     return Math.max(limit, Number(this.#ownDefaults[name] ?? this.#givenDefaults[name] ?? 0))
   }
 
-  /** What was given for topics by their own names, not by the broker's. */
+  /**
+   * The topic defaults that were given under topic-level names, and not under broker-level ones.
+   */
   get ownTopicDefaults(): ConfigProperties {
     return this.#ownDefaults
   }
 
-  /** Each config that the broker was started with, and the value that applies. Defaults of topics have the topics' names. */
+  /**
+   * Yields each config that the broker was started with, and its effective value. Topic defaults
+   * have their topic-level names.
+   */
   *givenAndActual(): Iterable<{ name: string; given: string; actual: string | undefined }> {
     for (const [name, given] of Object.entries({ ...this.#givenDefaults, ...this.#ownDefaults }))
       yield { name, given, actual: this.topicDefaults[name] }
@@ -115,7 +141,7 @@ export class BrokerConfig {
     }
   }
 
-  /** Without blanks around it, as Kafka reads it. */
+  /** Returns the effective value without surrounding whitespace, as Kafka reads it. */
   get(name: BrokerSetting): string {
     return this.#text(name).trim()
   }
@@ -142,7 +168,10 @@ export class BrokerConfig {
     return value
   }
 
-  /** A limit of connections. A dynamic 0, which only Kafka stores, would keep everybody out and does not count. */
+  /**
+   * Returns a connection limit. A dynamic value of 0, which only Kafka stores, is ignored because
+   * it would keep every client out.
+   */
   limit(name: 'max.connections' | 'max.connections.per.ip'): number {
     return (
       this.number(name) || Number(this.#values.get(name) ?? defaultOf(name, BROKER_SETTINGS[name]))
@@ -163,7 +192,10 @@ function exactName(name: string): string {
   return (Object.hasOwn(OTHER_UNITS, name) ? OTHER_UNITS[name]?.[0] : undefined) ?? name
 }
 
-/** With settings in hours or minutes converted to milliseconds, unless the setting in milliseconds is set. */
+/**
+ * Returns the settings with those in hours or minutes converted to milliseconds, unless the setting
+ * in milliseconds is set.
+ */
 function inExactUnits(given: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const values = new Map(given)
   for (const [name, [exact, factor]] of Object.entries(OTHER_UNITS)) {

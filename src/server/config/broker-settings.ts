@@ -9,11 +9,14 @@ import {
 
 /** One setting of the broker. Its type and default are those of Kafka's table unless the row gives them. */
 export interface SettingRow {
-  /** What DescribeConfigs says about it. A default of topics is described by the topic's config instead, and an internal setting not at all. */
+  /**
+   * The text that DescribeConfigs returns. It is absent for a topic default, which the topic's
+   * config describes, and for an internal setting, which is not described.
+   */
   readonly documentation?: string
   readonly type?: ConfigType
   readonly defaultValue?: string | null
-  /** Whether it may be altered while the broker runs. */
+  /** Whether the setting may be altered while the broker runs. */
   readonly isDynamic?: boolean
   readonly check?: ConfigCheck
 }
@@ -101,7 +104,10 @@ export const BROKER_SETTINGS = {
   'kafkats.max.transactional.ids': { documentation: 'Transactional ids that are kept.', type: 'INT', defaultValue: '200000', check: atLeast(1) },
 } as const satisfies Record<string, SettingRow>
 
-/** Settings that are described, but converted to other units or set by other means before the broker reads them. */
+/**
+ * The settings that DescribeConfigs lists but `BrokerConfig` does not read by these names, because
+ * they are converted to other units or set by other means.
+ */
 // prettier-ignore
 export const DESCRIBED_SETTINGS: Readonly<Record<string, SettingRow>> = {
   'log.retention.minutes': { documentation: 'log.retention.ms in minutes.' },
@@ -124,6 +130,7 @@ export function isBrokerSetting(name: string): name is BrokerSetting {
   return Object.hasOwn(BROKER_SETTINGS, name)
 }
 
+/** Returns the default in a setting's row, or else Kafka's default, or null if neither has one. */
 export function defaultOf(name: string, { defaultValue }: SettingRow): string | null {
   return defaultValue === undefined
     ? (KAFKA_BASE_SETTINGS.get(name)?.defaultValue ?? null)

@@ -17,14 +17,21 @@ export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<st
 
 const MIN_INTERVAL_MS = 100
 const MAX_INTERVAL_MS = 3_600_000
-/** V8's time to parse one may grow with the square of its length. Kafka has no limit. */
+/**
+ * The maximum length of a `match` pattern, because V8's time to parse a regular expression may grow
+ * with the square of its length. Kafka has no limit.
+ */
 const MAX_PATTERN_LENGTH = 1024
+/** The client attributes that a `match` pattern may test. */
 const MATCHED: readonly string[] = [
   ...['client_instance_id', 'client_id', 'client_software_name', 'client_software_version'],
   ...['client_source_address', 'client_source_port'],
 ]
 
-/** Why the settings of a subscription are refused, as Kafka refuses them; undefined if they are valid. */
+/**
+ * Validates the settings of a subscription as Kafka does. Returns the error, or undefined if they
+ * are valid.
+ */
 export function clientMetricsConfigFault(
   subscription: string,
   values: ConfigValues,
@@ -59,7 +66,10 @@ export function clientMetricsConfigFault(
   return undefined
 }
 
-/** A name and a regular expression. Java's expressions are those of JavaScript but for rare forms. */
+/**
+ * Whether the text has the form `attribute=regex`. JavaScript's parser checks the expression, and
+ * differs from Java's only in rare forms.
+ */
 function isPattern(text: string): boolean {
   const parts = text.split('=')
   // Java's split leaves out empty parts at the end.

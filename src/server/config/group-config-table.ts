@@ -1,3 +1,7 @@
+/**
+ * Defines and validates the configs of the GROUP resource, which clients describe and alter through
+ * the admin APIs.
+ */
 import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { settingsAt } from '../../internal-topics/configs/levels.ts'
@@ -9,7 +13,10 @@ import {
   type ConfigValue,
 } from '../../internal-topics/configs/type.ts'
 
-/** Why share.auto.offset.reset is refused; a duration has Java's form of ISO 8601. */
+/**
+ * Validates `share.auto.offset.reset`, and returns Kafka's message if it is invalid. A duration has
+ * Java's form of ISO 8601.
+ */
 function offsetReset(value: ConfigValue, name: string): string | undefined {
   const text = String(value)
   if (
@@ -162,7 +169,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
   ),
 ])
 
-/** The settings that groups have at a level of metadata.version. */
+/** Returns the settings that groups have at a level of `metadata.version`. */
 export const groupConfigsAt = settingsAt(GROUP_CONFIGS)
 
 function assignmentInterval(kind: string): [string, ConfigKey] {
@@ -181,7 +188,11 @@ function timeout(name: string, defaultValue: string, documentation: string): [st
   return [name, { type: 'INT', defaultValue, check: atLeast(1), documentation }]
 }
 
-/** Bounds by the broker's settings, in the order in which Kafka checks them: setting, least, most, what the bounds are named by. */
+/**
+ * The ranges of group settings, in the order in which Kafka checks them. Each entry has the
+ * setting's name, its default minimum and maximum, and the names of the two broker settings that
+ * override these.
+ */
 const BOUNDS: readonly Readonly<Bound>[] = [
   ...['consumer', 'share'].flatMap(boundsOf),
   [
@@ -216,9 +227,11 @@ function boundsOf(kind: string): Bound[] {
 const MAX_STANDBY_REPLICAS = 2
 
 /**
- * Why the settings of a group are refused, as Kafka refuses them; undefined if they are valid.
- * @param context.level of metadata.version
- * @param context.brokerValue of a setting of the broker; undefined if it has none of that name
+ * Validates the settings of a group as Kafka does. Returns the error, or undefined if they are
+ * valid.
+ * @param context.level the level of `metadata.version`
+ * @param context.brokerValue returns the value of a broker setting, or undefined if there is none
+ * of that name
  */
 export function groupConfigFault(
   group: string,

@@ -1,11 +1,16 @@
+/** Reads the `ssl.` settings of a listener from a Kafka `server.properties` file. */
 import type { SecureVersion } from 'node:tls'
 import { InvalidConfigError } from '../../base/errors.ts'
 import { commaList } from '../../base/text/comma-list.ts'
 import type { PropertyReader } from './property-reader.ts'
 
+/** The TLS versions that can be a listener's minimum, oldest first. */
 const OLDEST_TLS = ['TLSv1.2', 'TLSv1.3'] as const
 
-/** Where the authorities are that a broker trusts, in PEM; undefined for those that everybody trusts. */
+/**
+ * The certificate authorities that a broker trusts, as a PEM file or PEM text. Undefined stands for
+ * the default authorities.
+ */
 export type Truststore =
   | { readonly location: string }
   | { readonly certificates: string }
@@ -13,7 +18,7 @@ export type Truststore =
 
 /** Where the key and the certificate of a listener are, in PEM. */
 export interface Keystore {
-  /** A file, or the text itself. */
+  /** The path of a file, or the PEM text itself. */
   readonly source:
     | { readonly location: string }
     | { readonly certificateChain: string; readonly key: string }
@@ -21,7 +26,7 @@ export interface Keystore {
 }
 
 /**
- * Reads the `ssl.` settings of a listener. Java's own key stores are refused.
+ * Reads the keystore settings of a listener. Stores in Java's own formats are refused.
  *
  * Kafka: common/security/ssl/DefaultSslEngineFactory.java
  * @throws InvalidConfigError
@@ -42,7 +47,10 @@ export function keystoreOf(properties: PropertyReader, listener: string): Keysto
   return { source: { certificateChain, key }, passphrase }
 }
 
-/** The oldest version of TLS that a listener takes, wherever its certificate comes from. */
+/**
+ * Returns the oldest TLS version in a listener's `ssl.enabled.protocols`, or undefined if that
+ * names no supported version. It applies wherever the listener's certificate comes from.
+ */
 export function oldestTlsOf(
   properties: PropertyReader,
   listener: string,
@@ -52,7 +60,7 @@ export function oldestTlsOf(
 }
 
 /**
- * Reads whom a broker trusts when it connects to the nodes behind a listener.
+ * Reads the truststore that a broker uses when it connects to other nodes through a listener.
  * @throws InvalidConfigError
  */
 export function truststoreOf(properties: PropertyReader, listener: string): Truststore {

@@ -1,3 +1,7 @@
+/**
+ * Reads the listeners, their advertised addresses and their security protocols from a Kafka
+ * `server.properties` file.
+ */
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { SECURITY_PROTOCOLS, type SecurityProtocol } from '../security/protocol.ts'
@@ -7,7 +11,7 @@ const PROTOCOLS = Object.keys(SECURITY_PROTOCOLS) as readonly SecurityProtocol[]
 
 /** A listener as `server.properties` names it. An empty host stands for every address. */
 export interface ListenerProperties extends Endpoint {
-  /** In capitals. */
+  /** The listener's name, in upper case. */
   readonly name: string
   readonly protocol: SecurityProtocol
   /** The address that clients receive; undefined without `advertised.listeners`. */
@@ -19,7 +23,7 @@ const HIGHEST_PORT = 65_535
 const DEFAULT_LISTENERS = 'PLAINTEXT://:9092'
 
 /**
- * The listeners for clients and other brokers, without those of the controller.
+ * Returns the listeners for clients and other brokers, without the controller listeners.
  *
  * Kafka: core/server/KafkaConfig.scala, effectiveListenerSecurityProtocolMap
  * @throws InvalidConfigError
@@ -46,7 +50,11 @@ export function brokerListeners(properties: PropertyReader): readonly ListenerPr
     }))
 }
 
-/** How the controllers are reached: by the first of their listeners. @throws InvalidConfigError */
+/**
+ * Returns the listener through which the controllers are reached, which is the first in
+ * `controller.listener.names`.
+ * @throws InvalidConfigError
+ */
 export function controllerListener(
   properties: PropertyReader,
 ): Pick<ListenerProperties, 'name' | 'protocol'> {
@@ -58,7 +66,8 @@ export function controllerListener(
     })
   }
   const protocols = protocolsOf(properties)
-  // A name of its own stands for no protection only if nothing else has any.
+  // A name such as CONTROLLER defaults to PLAINTEXT only if there is no protocol map and no
+  // listener is named after a secure protocol.
   const isMapped = properties.get('listener.security.protocol.map') !== undefined
   const hasProtocol =
     isMapped ||
@@ -68,7 +77,10 @@ export function controllerListener(
   return { name, protocol: hasProtocol ? protocolOf(name, protocols) : 'PLAINTEXT' }
 }
 
-/** `inter.broker.listener.name`, or the listener that is named like the protocol between brokers. */
+/**
+ * Returns `inter.broker.listener.name`, or else the listener that is named after
+ * `security.inter.broker.protocol`.
+ */
 export function interBrokerListener(properties: PropertyReader): string {
   const protocol = properties.get('security.inter.broker.protocol')
   const name = properties.get('inter.broker.listener.name')

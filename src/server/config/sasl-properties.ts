@@ -1,3 +1,7 @@
+/**
+ * Reads the SASL settings from a Kafka `server.properties` file: the logins that a listener
+ * accepts, and the broker's own login at other nodes.
+ */
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import type { SaslMechanism } from '../security/users.ts'
@@ -5,12 +9,12 @@ import { jaasOptions } from '../../base/text/jaas.ts'
 import type { PropertyReader } from './property-reader.ts'
 
 const MECHANISMS: readonly SaslMechanism[] = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
-/** Kafka's default, which kafkats does not have. */
+/** Kafka's default mechanism, which kafkats does not support. */
 const DEFAULT_MECHANISM = 'GSSAPI'
-/** A user of PLAIN and the password: `user_alice="…"`. */
+/** The prefix of a JAAS option that gives a PLAIN user's password, as in `user_alice="…"`. */
 const USER = 'user_'
 
-/** How a broker logs in to another node. */
+/** The credentials with which a broker logs in to another node. */
 export interface Login {
   readonly mechanism: SaslMechanism
   readonly user: string
@@ -18,7 +22,8 @@ export interface Login {
 }
 
 /**
- * Who may log in at a listener: users of PLAIN are in the file, those of SCRAM in the metadata.
+ * Returns the mechanisms and users that a listener accepts. PLAIN users are in the file, while
+ * SCRAM users are in the metadata and are not returned.
  *
  * Kafka: common/security/plain/internals/PlainServerCallbackHandler.java
  * @throws InvalidConfigError
@@ -36,8 +41,8 @@ export function acceptedLogins(properties: PropertyReader, listener: string): Sa
 }
 
 /**
- * How the broker logs in to the nodes behind a listener.
- * @param setting names the mechanism
+ * Returns the credentials with which the broker logs in to other nodes through a listener.
+ * @param setting the name of the setting that gives the mechanism
  * @throws InvalidConfigError
  */
 export function ownLogin(properties: PropertyReader, listener: string, setting: string): Login {
