@@ -1,8 +1,17 @@
+/**
+ * Helpers with which the group and transaction coordinators append to their internal topics: the
+ * translation of append errors for clients, and the division of many records into batches.
+ */
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { AppendResult } from '../replicas/replica-appender.ts'
 
-/** Errors of an append by a coordinator as its clients learn them. Kafka: TransactionStateManager.appendTransactionToLog */
+/**
+ * Maps the error of a coordinator's append to the error that its client receives. Other errors are
+ * passed on unchanged.
+ *
+ * Kafka: TransactionStateManager.appendTransactionToLog
+ */
 const ERRORS: Readonly<Partial<Record<ErrorName, ErrorName>>> = {
   UNKNOWN_TOPIC_OR_PARTITION: 'COORDINATOR_NOT_AVAILABLE',
   NOT_ENOUGH_REPLICAS: 'COORDINATOR_NOT_AVAILABLE',
@@ -20,28 +29,40 @@ export function coordinatorError(name: ErrorName): ErrorName {
   return ERRORS[name] ?? name
 }
 
-/** @returns undefined for an append that succeeded */
+/**
+ * Returns the error that a coordinator's client gets for an append, or undefined if the append
+ * succeeded.
+ */
 export function coordinatorAppendError({ errorCode }: AppendResult): ErrorName | undefined {
   return errorCode === ERROR_CODES.NONE ? undefined : coordinatorError(errorName(errorCode))
 }
 
-/** Of a record beside its key and value, and of a batch beside its records, generously. */
+/** A generous estimate of the bytes that a record takes in addition to its key and value. */
 export const RECORD_BYTES = 24
+/** A generous estimate of the bytes that a batch takes in addition to its records. */
 const HEADER_BYTES = 64
 
 /** How {@link appendInBatches} writes. */
 export interface Batching<Item> {
-  /** Of a batch with more than one record. */
+  /** The maximum estimated size of a batch. A batch with a single record may be larger. */
   readonly mostBytes: number
-  /** Asked in the step that appends it. @returns undefined for an item that needs no record any more */
+  /**
+   * Returns the record for an item, or undefined if the item needs no record any more. It is called
+   * in the step that appends the record, so it sees the current state.
+   */
   readonly recordOf: (item: Item) => CoordinatorRecord | undefined
-  /** @returns whether to go on */
+  /**
+   * Appends one batch of records, which were made from `items`. Returns false to stop before the
+   * next batch.
+   */
   readonly append: (records: readonly CoordinatorRecord[], items: readonly Item[]) => boolean
 }
 
 /**
- * Appends records that need not go together. Each batch may wait for the disk, and has a step of its own.
- * @returns false if `append` has ended it
+ * Appends a record for each item, in as many batches as necessary, so the records are not written
+ * atomically. An append may wait for the disk, so the generator yields between batches to let other
+ * work run.
+ * @returns false if `append` stopped the work
  */
 export function* appendInBatches<Item>(
   items: readonly Item[],

@@ -1,3 +1,8 @@
+/**
+ * Loads `__consumer_offsets` or `__transaction_state` into a coordinator's memory. The work is
+ * divided into slices: bounded amounts of replay, between which the event loop serves other
+ * requests.
+ */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { CoordinatorLogReader } from './log-reader.ts'
 
@@ -5,7 +10,10 @@ import type { CoordinatorLogReader } from './log-reader.ts'
 const RECORDS_PER_SLICE = 500
 /** How many partitions one slice starts to read. Even an empty one may have to be opened and recovered. */
 const PARTITIONS_PER_SLICE = 8
-/** How many slices a request for all groups or transactions may load. It is enough for the 50 partitions of a new topic. */
+/**
+ * The maximum number of slices that a request which lists all groups or transactions may load. This
+ * is enough for the 50 partitions of a new topic.
+ */
 const SLICES_PER_REQUEST = 8
 
 /** One partition of a coordinator's topic, as far as it has been loaded. */
@@ -19,16 +27,23 @@ export interface PartitionLoad<State> {
 /** What differs between the coordinators of groups and of transactions. */
 export interface LoadPolicy<State> {
   readonly partitionCount: () => number
+  /** Whether this broker coordinates the partition. Background loading skips the others. */
   readonly serves: (partition: number) => boolean
   /** Whether another partition may start loading now. By default it always may. */
   readonly mayBegin?: () => boolean
-  /** Sets up the replay of a partition, which must pass the weight of each record to `count`. */
+  /**
+   * Sets up the replay of a partition. The replay must pass the weight of each record (`weightOf`
+   * in server/coordinator/log-reader.ts) to `count`.
+   */
   readonly begin: (
     partition: number,
     count: (weight: number) => void,
   ) => Pick<PartitionLoad<State>, 'reader' | 'state'>
   readonly onLoaded: (partition: number, state: State) => void
-  /** Decides what an error of the reader means: `loaded` keeps the records before it. */
+  /**
+   * Decides the partition's status after its reader has thrown. With `loaded`, the partition is
+   * served with the records before the error.
+   */
   readonly onError: (partition: number, state: State, error: unknown) => 'loaded' | 'failed'
 }
 
@@ -41,7 +56,10 @@ export interface LoadPolicy<State> {
  */
 export class CoordinatorLoader<State> {
   readonly #policy: LoadPolicy<State>
-  /** In the order in which they started, so that those that clients have asked for come first. */
+  /**
+   * The partitions in the order in which their loads started, so that those that clients have asked
+   * for come first.
+   */
   readonly #loads = new Map<number, PartitionLoad<State>>()
   /** The weight of all records replayed so far. */
   #replayed = 0
@@ -55,12 +73,18 @@ export class CoordinatorLoader<State> {
     return this.#loads
   }
 
-  /** Returns the status of a partition for a request. Only the first request reads, because hundreds of clients may be retrying. */
+  /**
+   * Returns the status of a partition that a request needs, and reads its first slice if its load
+   * has not started. Later requests read nothing, because hundreds of clients may be retrying.
+   */
   demand(partition: number): PartitionLoad<State>['status'] {
     return this.#loads.get(partition)?.status ?? this.#load(partition, RECORDS_PER_SLICE)
   }
 
-  /** Loads one slice of the first partition that is not finished. @returns false if there is none */
+  /**
+   * Loads one slice of the first partition that is not finished.
+   * @returns false if all partitions are finished
+   */
   loadNext(): boolean {
     const { partitionCount, serves } = this.#policy
     for (const partition of [...this.#loads.keys(), ...Array(partitionCount()).keys()]) {
@@ -73,7 +97,10 @@ export class CoordinatorLoader<State> {
     return false
   }
 
-  /** Loads one slice, which may span several small partitions. @returns whether all are finished */
+  /**
+   * Loads one slice, which may span several small partitions.
+   * @returns whether all partitions are finished
+   */
   loadSlice(): boolean {
     const end = this.#replayed + RECORDS_PER_SLICE
     const most = this.#loads.size + PARTITIONS_PER_SLICE
@@ -122,8 +149,8 @@ export class CoordinatorLoader<State> {
 
 /**
  * Loads the rest of a coordinator's topic for a request, if that takes only a few slices.
- * @param loadSlice returns whether all is loaded
- * @returns whether all is loaded in the last step
+ * @param loadSlice loads one slice, and returns whether the whole topic is loaded
+ * @returns whether the whole topic is loaded, as of the last step
  */
 export function* loadIfSmall(loadSlice: () => boolean): Steps<boolean> {
   for (let slices = 1; !loadSlice(); slices++) {

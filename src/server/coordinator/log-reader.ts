@@ -1,3 +1,8 @@
+/**
+ * Reads the records of a coordinator's partition for server/coordinator/loader.ts. Each call reads
+ * one slice, which is a bounded number of records, so that a large partition does not block the
+ * event loop.
+ */
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import { batchAt, offsetAfter } from '../../records/batches.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -7,7 +12,10 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 /** One KiB of a large record takes about as long to replay as this many small records. */
 const RECORDS_PER_KIB = 16
 
-/** How many small records a record counts for in a slice. One record may list thousands of partitions. */
+/**
+ * Returns the cost of replaying a record, measured in small records. The size matters because one
+ * record may list thousands of partitions.
+ */
 export function weightOf({
   key,
   value,
@@ -18,11 +26,20 @@ export function weightOf({
   return 1 + RECORDS_PER_KIB * Math.floor(((key?.length ?? 0) + (value?.length ?? 0)) / 1024)
 }
 
-/** A partition of a coordinator's topic, and what to do with its batches. Batches and records are valid during a call only. */
+/**
+ * The source of a partition's batches, and the callbacks that replay them. A batch or record is
+ * valid only during the call that receives it.
+ */
 export interface Replay {
-  /** @param startOffset undefined for the log start @returns undefined if the partition is not served */
+  /**
+   * Returns the batches from `startOffset` on, or from the log start if that is undefined. Returns
+   * undefined if this broker does not serve the partition.
+   */
   batches(startOffset: bigint | undefined): Iterable<Batch> | undefined
-  /** @returns whether it has records that are wanted; if not it counts as one record */
+  /**
+   * Returns whether the batch's records are to be passed to `onRecord`. A skipped batch counts as
+   * one record of the slice.
+   */
   onBatch(batch: Batch): boolean
   onRecord(batch: Batch, record: LogRecord): void
 }
@@ -32,14 +49,18 @@ export class CoordinatorLogReader {
   readonly #replay: Replay
   readonly #codecs: BatchCodecs
   #nextOffset: bigint | undefined
-  /** Of the batch in which the last slice has ended. */
+  /**
+   * The remaining steps of the batch in which the last slice ended, or undefined if it ended
+   * between batches.
+   */
   #rest: Steps<void> | undefined
-  /** Records that this slice may still read. */
+  /** The weight of the records that the current slice may still read. */
   #left = 0
   #isUnpacking = false
+  /** Starts the decompression that is waiting for {@link unpack}, if there is one. */
   #beginUnpacking: (() => void) | undefined
 
-  /** @param codecs for batches that unpack to much */
+  /** @param codecs returns the codecs that decompress large batches in another thread */
   constructor(replay: Replay, codecs: () => BatchCodecs) {
     this.#replay = replay
     this.#codecs = {
@@ -52,10 +73,12 @@ export class CoordinatorLogReader {
   }
 
   /**
-   * Reads a slice. It also ends before a batch that unpacks to much: see {@link unpack}.
-   * @param records the slice ends with the record that reaches this number, counted by {@link weightOf}. With Infinity all is
-   *   unpacked in this thread.
-   * @returns whether the end is reached
+   * Reads a slice. The slice ends early at a batch that is so large that another thread must
+   * decompress it: see {@link unpack}.
+   * @param records the size of the slice, counted by {@link weightOf}. The slice includes the
+   * record that reaches this number. With Infinity, the whole partition is read, and decompressed
+   * in this thread.
+   * @returns whether the end of the partition was reached
    */
   read(records: number): boolean {
     this.#left = records
@@ -63,7 +86,7 @@ export class CoordinatorLogReader {
     for (const batch of this.#replay.batches(this.#nextOffset) ?? []) {
       if (this.#left <= 0) return false
       const [next, least] = [offsetAfter(batch), (this.#nextOffset ?? -1n) + 1n]
-      // A damaged offset must not lead back.
+      // Always advance, so that a batch with a damaged offset cannot make the reader loop.
       this.#nextOffset = next > least ? next : least
       if (!this.#replay.onBatch(batch)) {
         this.#left--
@@ -77,12 +100,15 @@ export class CoordinatorLogReader {
     return true
   }
 
-  /** Whether {@link read} waits for another thread. */
+  /** Whether {@link read} is waiting for another thread to decompress a batch. */
   get isUnpacking(): boolean {
     return this.#isUnpacking
   }
 
-  /** Lets another thread unpack the batch that {@link read} waits for. It may take 128 MiB, so one partition at a time is allowed to. */
+  /**
+   * Lets another thread decompress the batch that {@link read} is waiting for. The result may take
+   * 128 MiB, so the loader allows this for one partition at a time.
+   */
   unpack(): void {
     this.#beginUnpacking?.()
     this.#beginUnpacking = undefined
@@ -96,7 +122,10 @@ export class CoordinatorLogReader {
     }
   }
 
-  /** Goes on with the batch that was begun. @returns whether it is read to its end */
+  /**
+   * Continues the batch that has been started, if any, and returns whether it has been read to its
+   * end.
+   */
   #endBatch(): boolean {
     if (this.#isUnpacking) return false
     const step = this.#rest?.next()
@@ -112,6 +141,7 @@ export class CoordinatorLogReader {
   }
 }
 
+/** Copies a batch out of the log's read buffer, so that it stays valid until a later slice. */
 function copyOf({ buffer, place }: Batch): Batch {
   return batchAt(Buffer.from(buffer), place.file, place.position)
 }

@@ -12,7 +12,10 @@ export interface CoordinatorLogOptions {
   readonly clock: Clock
 }
 
-/** The internal topic in which a coordinator keeps its state. Subclasses know its records. */
+/**
+ * The internal topic in which a coordinator keeps its state. The subclasses for
+ * `__consumer_offsets` and `__transaction_state` encode and decode its records.
+ */
 export class CoordinatorLog {
   protected readonly replicas: PartitionAppends
   protected readonly clock: Clock
@@ -26,7 +29,10 @@ export class CoordinatorLog {
     this.clock = options.clock
   }
 
-  /** It is 0 until the first FindCoordinator request has created the topic. */
+  /**
+   * The number of partitions, which is 0 until the first FindCoordinator request has created the
+   * topic.
+   */
   get partitionCount(): number {
     return this.#image().topics.get(this.#topic)?.partitions.length ?? 0
   }
@@ -36,7 +42,7 @@ export class CoordinatorLog {
     return typeof this.target(partition) !== 'string'
   }
 
-  /** Returns the partition if it is served here, and otherwise the reason. */
+  /** Returns the partition if this broker serves it, and otherwise the error that says why not. */
   protected target(partition: number): Partition | ErrorName {
     return this.replicas.partition(this.#topic, partition)
   }

@@ -1,18 +1,25 @@
+/**
+ * The results of JoinGroup, SyncGroup and LeaveGroup, which the group coordinator returns and the
+ * request handlers encode.
+ */
 import type { ErrorName } from '../../base/error-codes.ts'
 
-/** What a member learns from joining, in the words of the newest version. */
+/** The result of a JoinGroup request, with the fields of the newest version of the response. */
 export interface JoinAnswer {
   readonly error: ErrorName
   readonly memberId: string
-  /** −1 if the member was refused. */
+  /** The group's generation, or −1 if the member was refused. */
   readonly generation: number
   readonly protocolType: string | null
   readonly protocolName: string | null
-  /** Empty if the member was refused. */
+  /** The leader's member id, or the empty string if the member was refused. */
   readonly leader: string
-  /** The leader gets all members, and need not assign again. */
+  /**
+   * Whether the leader must keep the current assignment instead of computing one, although it
+   * receives the members (KIP-814).
+   */
   readonly skipAssignment: boolean
-  /** For the leader only. */
+  /** All members of the group in the leader's answer. The list is empty for the other members. */
   readonly members: readonly JoinedMember[]
 }
 

@@ -11,8 +11,11 @@ import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.
 import { coordinatorHash } from '../../internal-topics/coordinator-partition.ts'
 
 /**
- * Empty: no members, perhaps offsets. PreparingRebalance: members must join again. CompletingRebalance: all have
- * joined, and the leader assigns. Stable: all have their assignment. A removed group is described as Dead.
+ * The state of a classic group. A group that has been removed is described as Dead.
+ * - Empty: the group has no members, but may have offsets.
+ * - PreparingRebalance: the members must join again.
+ * - CompletingRebalance: all members have joined, and the leader computes the assignment.
+ * - Stable: all members have their assignments.
  */
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
 
@@ -23,7 +26,7 @@ const VALID_PREVIOUS: Readonly<Record<GroupState, readonly GroupState[]>> = {
   Stable: ['CompletingRebalance'],
 }
 
-/** Protocol type of Kafka's consumers; Connect and others have their own. */
+/** The protocol type of Kafka's consumers. Connect and other clients have their own types. */
 export const CONSUMER_PROTOCOL_TYPE = 'consumer'
 
 /** The fields of a group as its record holds them. */
@@ -32,7 +35,10 @@ export interface LoadedGroup {
   readonly protocolType: string | null
   readonly protocolName: string | null
   readonly leader: string | null
-  /** −1 if the record does not hold it. */
+  /**
+   * The time at which the group entered its state, in epoch milliseconds, or −1 if the record lacks
+   * it.
+   */
   readonly stateTimestamp: bigint
 }
 
@@ -42,15 +48,20 @@ interface Support {
   count: number
 }
 
-/** Who is in a group, and what it waits for. */
+/** The members of a group, with their indexes and the timers of a rebalance. */
 class Roster {
   readonly members = new ChurnedMap<string, GroupMember>()
+  /** The member id of each static member, by its instance id. */
   readonly staticMembers = new ChurnedMap<string, string>()
   readonly pendingMembers = new ChurnedMap<string, RestartableTimer>()
   readonly pendingSync = new Set<string>()
-  /** By name of a protocol. */
+  /** The support for each protocol, by the protocol's name. */
   readonly supporters = new ChurnedMap<string, Support>()
-  /** By a member's protocols. Thousands may be taken out in one step, and long names are slow to look up. */
+  /**
+   * The entries of `supporters` that a member counts towards, keyed by the member's array of
+   * protocols. This avoids lookups by name: thousands of members may be removed at once, and long
+   * names are slow to look up.
+   */
   readonly supported = new WeakMap<readonly GroupProtocol[], readonly Support[]>()
   readonly joinTimer: RestartableTimer
   readonly syncTimer: RestartableTimer
@@ -65,53 +76,89 @@ class Roster {
 
 const NO_MEMBERS: ReadonlyMap<string, GroupMember> = new Map()
 const NO_SUBSCRIPTIONS: ReadonlySet<Buffer> = new Set()
-/** Up to this, old metadata does not count beside the new: an ordinary member can change its own at the limit. */
+/**
+ * The size up to which a replaced subscription is not counted in addition to the new one. An
+ * ordinary member can thus change its subscription even when the broker is at its byte limit.
+ */
 const SMALL_SUBSCRIPTION_BYTES = 4096
 
 /**
- * A group of the classic protocol: members, generation and state. It holds the state; `groups/membership.ts`
- * decides on transitions.
+ * A group of the classic protocol, with its members, generation and state. This class holds the
+ * state, and server/groups/membership.ts decides on the transitions.
  *
- * Held: the leader is a member; `staticMembers` names members; protocols that all support are known by count.
+ * Invariants: the leader is a member, every id in `staticMembers` belongs to a member, and a
+ * protocol is common to all members exactly if its count of supporters equals the number of
+ * members.
+ *
+ * The group also counts the bytes that it keeps, for the broker-wide limits in
+ * server/groups/usage.ts. "Its last record" is the latest GroupMetadata record of the group in
+ * `__consumer_offsets`, which a restart would load.
  *
  * Kafka: coordinator/group/classic/ClassicGroup.java
  */
 export class ClassicGroup {
   readonly type = 'classic'
   readonly groupId: string
-  /** `coordinatorHash` of its id. */
+  /**
+   * The `coordinatorHash` of the group id, which determines the group's partition of
+   * `__consumer_offsets`.
+   */
   readonly idHash: number
   readonly #clock: Clock
-  /** Undefined until somebody joins: most groups only keep offsets, and this takes a kilobyte. */
+  /**
+   * The roster is created on first use, because it takes a kilobyte and most groups only keep
+   * offsets.
+   */
   #roster: Roster | undefined
   #state: GroupState = 'Empty'
   #previousState: GroupState | undefined
-  /** When the state was entered; −1 if an old record does not hold it. */
+  /**
+   * The time at which the group entered its state, in epoch milliseconds, or −1 if it was loaded
+   * from an old record that lacks the time.
+   */
   #stateTimestamp: bigint
   #awaitingJoinCount = 0
   #revision = 0
   #assignedAtMs = 0
   generation = 0
-  /** Raised by each commit of offsets. */
+  /** The number of offset commits. Work that pauses compares it to detect a commit in between. */
   commitCount = 0
-  /** Null until the first member has joined: such a group only keeps offsets. */
+  /**
+   * The protocol type of the members. It is null until the first member has joined, so always in a
+   * group that only keeps offsets.
+   */
   protocolType: string | null = null
   protocolName: string | null = null
   leader: string | null = null
-  /** The members' metadata when the generation began; undefined if it shows no topics. */
+  /**
+   * The members' metadata at the start of the generation, or undefined if the subscribed topics
+   * cannot be read from it.
+   */
   #subscriptions: ReadonlySet<Buffer> | undefined
-  /** Read from those. Not held: short names take 17 times the bytes that are counted. */
+  /**
+   * A cache of the topics in `#subscriptions`. The reference is weak, because a set of short names
+   * takes 17 times the bytes that are counted against the limit.
+   */
   #topics: WeakRef<ReadonlySet<string>> | undefined
+  /** The size of the current members' protocols and assignments. */
   #protocolBytes = 0
   #nameChars = 0
+  /** The size of the buffers in `#subscriptions`. */
   #subscriptionBytes = 0
-  /** Of the large ones among those subscriptions that their members have no more. */
+  /**
+   * The size of the large buffers in `#subscriptions` whose members have since replaced them or
+   * left.
+   */
   #outdatedBytes = 0
+  /** The size of the members' protocols and assignments in the group's last record. */
   #recordedBytes = 0
   #recordedMemberCount = 0
-  /** A member joined during the initial delay, which is therefore extended. */
+  /** Whether a member joined during the initial rebalance delay, which is then extended. */
   newMemberAdded = false
-  /** For `GroupUsage`: called with each change of its members, their bytes or its record. */
+  /**
+   * The listener that `GroupUsage` sets. It is called whenever the members, their size or the
+   * group's last record change.
+   */
   onChange: ((group: ClassicGroup) => void) | undefined
 
   constructor(groupId: string, clock: Clock) {
@@ -121,7 +168,10 @@ export class ClassicGroup {
     this.#stateTimestamp = BigInt(clock.now())
   }
 
-  /** A group as its record has it: with members it is Stable, without Empty. */
+  /**
+   * Creates a group from the contents of its record. The group is Stable if it has members, and
+   * Empty otherwise.
+   */
   static load(
     groupId: string,
     clock: Clock,
@@ -145,7 +195,7 @@ export class ClassicGroup {
     return group
   }
 
-  /** Raised by each change of its members, or of what they say or have. */
+  /** A counter that rises whenever the members, their protocols or their assignments change. */
   get revision(): number {
     return this.#revision
   }
@@ -171,7 +221,10 @@ export class ClassicGroup {
     return this.#own.pendingMembers
   }
 
-  /** The size of {@link pendingMembers}. To ask for it takes no memory in a group that has only offsets. */
+  /**
+   * The size of {@link pendingMembers}. Unlike that getter, this one allocates no roster for a
+   * group that has only offsets.
+   */
   get pendingCount(): number {
     return this.#roster?.pendingMembers.size ?? 0
   }
@@ -189,7 +242,10 @@ export class ClassicGroup {
     return this.#own.syncTimer
   }
 
-  /** Runs after a join phase until the sessions of all members have started. */
+  /**
+   * The timer that starts the members' sessions a few hundred at a time, after a join phase or a
+   * load.
+   */
   get sessionsTimer(): RestartableTimer {
     return this.#own.sessionsTimer
   }
@@ -198,46 +254,58 @@ export class ClassicGroup {
     return (this.#roster ??= new Roster(this.#clock))
   }
 
-  /** What its members say of their protocols, and their assignments. */
+  /** The bytes that the group keeps for its members' protocols and assignments. */
   get protocolBytes(): number {
-    // The generation's subscriptions are kept although members say less by now.
+    // The subscriptions from the start of the generation stay in memory, even if the members'
+    // current ones are smaller.
     return Math.max(this.#protocolBytes + this.#outdatedBytes, this.#subscriptionBytes)
   }
 
-  /** The ids of its members, their instances and their clients together. */
+  /** The total length of the members' member ids, instance ids and client ids. */
   get nameChars(): number {
     return this.#nameChars
   }
 
-  /** {@link protocolBytes}, or those of its last record if they are more. */
+  /**
+   * The bytes that count against the broker's limit: {@link protocolBytes}, or the size in the
+   * group's last record if that is larger.
+   */
   get countedBytes(): number {
     return Math.max(this.protocolBytes, this.#recordedBytes)
   }
 
-  /** What its members can add before they have more than its last record. */
+  /** The bytes that the members can add before they exceed the size in the group's last record. */
   get spareBytes(): number {
     return Math.max(0, this.#recordedBytes - this.#protocolBytes - this.#outdatedBytes)
   }
 
-  /** What the group no longer keeps when a member joins again with these protocols. */
+  /**
+   * Returns the bytes of a member's old protocols that the group releases if the member joins again
+   * with `protocols`.
+   */
   freedBytes(member: GroupMember, protocols: readonly GroupProtocol[]): number {
     const kept = member.matches(protocols) ? 0 : this.#keptBytesOf(member)
     return sizeOfProtocols(member.protocols) - kept
   }
 
-  /** Of the member's metadata, if it is large and among the generation's subscriptions. */
+  /**
+   * Returns the size of the member's metadata if it is large and `#subscriptions` retains it, and
+   * otherwise 0.
+   */
   #keptBytesOf(member: GroupMember): number {
     const metadata = member.findProtocol(this.protocolName)?.metadata
     if (metadata === undefined || metadata.length <= SMALL_SUBSCRIPTION_BYTES) return 0
     return this.#subscriptions?.has(metadata) === true ? metadata.length : 0
   }
 
-  /** The members in its last record. */
+  /** The number of members in the group's last record. */
   get recordedMemberCount(): number {
     return this.#recordedMemberCount
   }
 
-  /** Its record has been written, with these assignments. */
+  /**
+   * Notes that the group's record has been written with these assignments, and remembers its size.
+   */
   markRecorded(assignments: GroupAssignments): void {
     const { members, protocolName } = this
     this.onChange?.(this)
@@ -249,7 +317,10 @@ export class ClassicGroup {
     }
   }
 
-  /** Undefined if the members' metadata does not show it. */
+  /**
+   * The topics that the members subscribed to at the start of the generation, or undefined if their
+   * metadata does not show them.
+   */
   get subscribedTopics(): ReadonlySet<string> | undefined {
     const known = this.#topics?.deref()
     if (known !== undefined || this.#subscriptions === undefined) return known
@@ -259,7 +330,10 @@ export class ClassicGroup {
     return topics
   }
 
-  /** @param by 1 for who comes, −1 for who leaves */
+  /**
+   * Adds a member to the group's totals of bytes and protocol supporters, or subtracts it.
+   * @param by 1 to add the member, −1 to subtract it
+   */
   #count(member: GroupMember, by: 1 | -1): void {
     const { protocols, assignment, memberId, groupInstanceId, clientId } = member
     this.#nameChars += by * (memberId.length + (groupInstanceId?.length ?? 0) + clientId.length)
@@ -313,16 +387,26 @@ export class ClassicGroup {
     return this.protocolType === CONSUMER_PROTOCOL_TYPE
   }
 
+  /**
+   * Whether the group subscribes to a topic. A group of consumers whose subscriptions are unknown
+   * is assumed to do so.
+   */
   isSubscribedTo(topic: string): boolean {
     return this.subscribedTopics?.has(topic) ?? this.usesConsumerProtocol
   }
 
-  /** Id of the static member with this instance id. */
+  /**
+   * Returns the member id of the static member with this instance id, or undefined if there is
+   * none.
+   */
   staticMember(groupInstanceId: string): string | undefined {
     return this.#roster?.staticMembers.get(groupInstanceId)
   }
 
-  /** The member that a join comes from, or whose place it takes. */
+  /**
+   * Returns the member that a JoinGroup request comes from, or the static member that it replaces.
+   * Returns undefined for a new member.
+   */
   findJoining(who: Pick<GroupMember, 'memberId' | 'groupInstanceId'>): GroupMember | undefined {
     const { memberId, groupInstanceId } = who
     const isReturning = memberId === '' && groupInstanceId !== null
@@ -340,12 +424,18 @@ export class ClassicGroup {
     this.#stateTimestamp = BigInt(this.#clock.now())
   }
 
-  /** See `GroupCoordinator.assignedAtMs`. */
+  /**
+   * The time at which the group last became Stable, by `performance.now()`, or 0 if it has not. The
+   * test helpers read it.
+   */
   get assignedAtMs(): number {
     return this.#assignedAtMs
   }
 
-  /** Checks a member's id and instance id. @returns the error if they do not match */
+  /**
+   * Checks that a member exists, and that it owns the instance id if one is given.
+   * @returns the error for the client, or undefined if the ids are valid
+   */
   check(memberId: string, groupInstanceId: string | null): ErrorName | undefined {
     if (groupInstanceId !== null) {
       const known = this.#roster?.staticMembers.get(groupInstanceId)
@@ -366,7 +456,10 @@ export class ClassicGroup {
     this.removePending(memberId)
   }
 
-  /** Takes a member away, with its timer; who waits for an answer must have got one. */
+  /**
+   * Removes a member and stops its session timer. The caller must already have answered any join or
+   * sync that the member is waiting for.
+   */
   remove(memberId: string): void {
     const member = this.members.get(memberId)
     if (member !== undefined) {
@@ -399,7 +492,8 @@ export class ClassicGroup {
   }
 
   /**
-   * A static member has come back under a new id: it takes the old one's place, assignment and vote. Whoever still waits
+   * Replaces a static member that has come back under a new member id. The new member inherits the
+   * assignment, the protocols and, if it had it, the leadership. A join or sync that still waits
    * under the old id is answered with FENCED_INSTANCE_ID.
    */
   replaceStaticMember(
@@ -434,7 +528,10 @@ export class ClassicGroup {
     return replaced
   }
 
-  /** Updates a member that joins again; it waits for an answer if `awaitingJoin` is given. */
+  /**
+   * Updates a member that joins again. If `awaitingJoin` is given, the member then waits for the
+   * end of the join phase.
+   */
   update(
     member: GroupMember,
     says: {
@@ -445,17 +542,20 @@ export class ClassicGroup {
     },
   ): void {
     this.#count(member, -1)
-    // The generation's subscriptions keep the old ones anyway.
+    // Equal protocols are not replaced, because `#subscriptions` would keep the old buffers in
+    // memory anyway.
     if (!member.matches(says.protocols)) {
       this.#outdatedBytes += this.#keptBytesOf(member)
       member.protocols = says.protocols
-      // It gets the old ones back after a write that failed.
+      // After a failed write the member gets its old protocols back, which then stop being
+      // outdated.
       this.#outdatedBytes -= this.#keptBytesOf(member)
     }
     this.#count(member, 1)
     member.rebalanceTimeoutMs = says.rebalanceTimeoutMs
     member.sessionTimeoutMs = says.sessionTimeoutMs
-    // A repeated join, as after a lost connection: only the newer one is answered with a generation.
+    // A join may be repeated, for example after a lost connection. Only the newer request is
+    // answered with a generation.
     this.answerJoin(member, refusedJoin('REBALANCE_IN_PROGRESS', member.memberId))
     member.awaitingJoin = says.awaitingJoin
     if (says.awaitingJoin !== undefined) this.#awaitingJoinCount++
@@ -465,7 +565,10 @@ export class ClassicGroup {
     if (member.answerJoin(answer)) this.#awaitingJoinCount--
   }
 
-  /** The leader stays if it has joined again, else one that has takes its place. @returns whether there is one */
+  /**
+   * Keeps the leader if it has joined again, and otherwise elects the first member that has.
+   * @returns whether the group has a leader that has joined
+   */
   electJoinedLeader(): boolean {
     if (this.leader === null) return false
     if (this.members.get(this.leader)?.awaitingJoin !== undefined) return true
@@ -477,7 +580,10 @@ export class ClassicGroup {
     return false
   }
 
-  /** The join phase is over: with members a protocol is chosen and they are to sync, without the group is Empty. */
+  /**
+   * Ends the join phase and starts the next generation. A group with members selects its protocol
+   * and waits for their syncs. A group without members becomes Empty.
+   */
   beginGeneration(): void {
     this.generation = (this.generation + 1) | 0
     this.protocolName = this.members.size === 0 ? null : this.selectProtocol()
@@ -486,7 +592,10 @@ export class ClassicGroup {
     this.pendingSync.clear()
   }
 
-  /** Among the protocols that all support, the one that most members name first. */
+  /**
+   * Selects, among the protocols that all members support, the one that most members prefer. A tie
+   * is decided by the iteration order of a Java HashMap.
+   */
   selectProtocol(): string {
     const votes = new Map<Support, number>()
     const { supported } = this.#own
@@ -509,14 +618,14 @@ export class ClassicGroup {
     return (this.#roster?.supporters.get(protocolName)?.count ?? 0) === this.members.size
   }
 
-  /** Someone with these protocols may join. */
+  /** Whether a member with this protocol type and these protocols may join the group. */
   supports(protocolType: string, protocols: readonly GroupProtocol[]): boolean {
     if (this.#state === 'Empty') return protocolType !== '' && protocols.length > 0
     if (this.protocolType !== protocolType) return false
     return protocols.some(({ name }) => this.#isCommon(name))
   }
 
-  /** All members, as the leader gets them. */
+  /** Returns all members as they appear in the leader's JoinGroup response. */
   joinedMembers(): JoinedMember[] {
     return Array.from(this.members.values(), (member) => ({
       memberId: member.memberId,
@@ -525,6 +634,7 @@ export class ClassicGroup {
     }))
   }
 
+  /** Takes the members' current metadata as the subscriptions of the generation. */
   #keepSubscriptions(): void {
     const isKnown =
       this.usesConsumerProtocol && (this.members.size === 0 || this.protocolName !== null)
@@ -538,7 +648,6 @@ export class ClassicGroup {
     this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** Stops all timers of the group. */
   stopTimers(): void {
     if (this.#roster === undefined) return
     this.joinTimer.stop()

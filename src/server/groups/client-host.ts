@@ -2,7 +2,10 @@ import { isIPv6 } from 'node:net'
 
 const MAPPED_IPV4 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i
 
-/** A socket's remote address as Java prints it and as records of groups hold it: `/127.0.0.1`, `/0:0:0:0:0:0:0:1`. */
+/**
+ * Formats a socket's remote address as Java prints it, which is the form that group records store:
+ * `/127.0.0.1` or `/0:0:0:0:0:0:0:1`.
+ */
 export function clientHost(remoteAddress: string | undefined): string {
   if (remoteAddress === undefined) return '/'
   const mapped = MAPPED_IPV4.exec(remoteAddress)?.[1]
@@ -11,7 +14,7 @@ export function clientHost(remoteAddress: string | undefined): string {
   return `/${isIPv6(address) ? expanded(address) : address}`
 }
 
-/** All eight groups, without leading zeros. */
+/** Expands an IPv6 address to all eight groups, without leading zeros. */
 function expanded(address: string): string {
   const [head = '', tail] = address.split('::')
   const groupsOf = (part: string): string[] => (part === '' ? [] : part.split(':'))

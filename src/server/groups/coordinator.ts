@@ -1,3 +1,8 @@
+/**
+ * The entry point of the request handlers to groups and committed offsets. A method that returns
+ * `Steps` (base/concurrency/steps.ts) is a generator that pauses between steps, so that a large
+ * group does not block the event loop.
+ */
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { machineFailureOf } from '../../base/machine-failure.ts'
@@ -49,31 +54,45 @@ import { GroupTable, type Group } from './table.ts'
 import { GroupJoins } from './joins.ts'
 import { expireOffsets } from './offset-deletion.ts'
 
-/** The protocols and assignments of all members together. */
+/**
+ * The default limit for the total size of the protocols and assignments of all members of all
+ * groups.
+ */
 const MAX_PROTOCOL_BYTES = 268_435_456
-/** What is said with all committed offsets together. */
+/** The default limit for the total length of the metadata strings of all committed offsets. */
 const MAX_METADATA_CHARS = 67_108_864
 
-/** A group is large above either of these. The bytes are those of about 200 topics. */
+/**
+ * A group counts as large if its protocols and assignments exceed this size, which corresponds to
+ * about 200 topics.
+ */
 const LARGE_BYTES = 128 * 1024
+/**
+ * A group also counts as large if it has more partitions than this, with its members and topics
+ * converted to partitions.
+ */
 const LARGE_PARTITIONS = 1000
-/** A member or a topic costs about as much as this many partitions. */
+/** A member or a topic takes about as long to process as this many partitions. */
 const WEIGHT = 4
 
+/** The identity of a client that fetches offsets without naming a member. */
 const ANYBODY = { memberId: null, memberEpoch: -1 }
 
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig
   readonly replicas: PartitionAppends
   readonly image: () => MetadataImage
-  /** Of the last record of the metadata. */
+  /** Returns the offset of the last record in the metadata log. */
   readonly metadataOffset?: (() => bigint) | undefined
-  /** Groups are kept in memory only; the log is read and never changed. */
+  /**
+   * Whether changes to groups stay in memory only. `__consumer_offsets` is then read but never
+   * written.
+   */
   readonly readOnly: boolean
   readonly clock?: Clock | undefined
-  /** Of the protocols of all members together. */
+  /** The limit for the total size of the protocols and assignments of all members of all groups. */
   readonly maxProtocolBytes?: number | undefined
-  /** Of all committed offsets together. */
+  /** The limit for the total length of the metadata strings of all committed offsets. */
   readonly maxMetadataChars?: number | undefined
   /** Called with failures of work that no client waits for. */
   readonly onFailure?: ((error: unknown) => void) | undefined
@@ -98,9 +117,17 @@ export class GroupCoordinator {
   readonly #patterns: PatternResolver
   readonly #matcher = new TopicPatterns()
   readonly #image: () => MetadataImage
+  /**
+   * The timer that starts a check for expired offsets in every
+   * `offsets.retention.check.interval.ms`.
+   */
   readonly #expiry: RestartableTimer
-  /** Between the groups whose offsets are looked at. */
+  /**
+   * The timer that runs the remaining steps of a check for expired offsets, so that other work can
+   * run between groups.
+   */
   readonly #nextExpiry: RestartableTimer
+  /** The timer that loads `__consumer_offsets` in the background. */
   readonly #loader: RestartableTimer
 
   constructor(options: GroupCoordinatorOptions) {
@@ -188,13 +215,14 @@ export class GroupCoordinator {
   }
 
   /**
-   * Begins to load the log, a partition at a time, and to expire offsets.
-   * @param deletedTopics names whose offsets a crash may have left
+   * Starts loading `__consumer_offsets` in the background, a partition at a time, and schedules the
+   * expiry of offsets.
+   * @param deletedTopics the names of deleted topics whose offsets a crash may have left behind
    */
   start(deletedTopics: Iterable<string> = []): void {
     this.#deleted.resume(deletedTopics)
     this.#loadRest()
-    // A mount shows a backup as it is, however old.
+    // A read-only broker shows a backup as it is, however old its offsets are.
     if (this.#readOnly) return
     this.#expiry.every(this.#config.number('offsets.retention.check.interval.ms'), () => {
       if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
@@ -213,7 +241,7 @@ export class GroupCoordinator {
     return expireOffsets(this.#table, this.#config.number('offsets.retention.minutes') * 60_000)
   }
 
-  /** Waiting and later requests are answered with COORDINATOR_NOT_AVAILABLE. */
+  /** Stops all timers. Waiting and later requests are answered with COORDINATOR_NOT_AVAILABLE. */
   close(): void {
     this.#expiry.stop()
     this.#nextExpiry.stop()
@@ -227,14 +255,15 @@ export class GroupCoordinator {
     }
   }
 
-  /** See {@link GroupJoins.join}. */
+  /** Handles a JoinGroup request. See {@link GroupJoins.join}. */
   join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
     return this.#joins.join(request, answer)
   }
 
   /**
-   * A member of a consumer group joins, follows its target, or leaves.
-   * Its steps must be taken to their end: later heartbeats of the group wait for that.
+   * Handles a ConsumerGroupHeartbeat request, with which a member joins, moves towards its target
+   * assignment, or leaves. The caller must run the steps to their end, because later heartbeats of
+   * the group wait for that.
    * @throws GroupRefusal
    */
   *consumerHeartbeat(request: HeartbeatRequest, apiVersion: number): Steps<HeartbeatAnswer> {
@@ -287,7 +316,10 @@ export class GroupCoordinator {
         )
   }
 
-  /** {@link leave} of any number of members, some in each step. After an error those of earlier steps have left. */
+  /**
+   * Does the work of {@link leave} for any number of members, some in each step. After an error,
+   * the members of the earlier steps have already left.
+   */
   *leaveInSteps(groupId: string, leaving: readonly Leaving[]): Steps<LeaveAnswer> {
     const rest = [...leaving]
     const members: LeaveAnswer['members'][number][] = []
@@ -331,9 +363,9 @@ export class GroupCoordinator {
   }
 
   /**
-   * Makes a group's members divide its topics anew: those of a classic group join again, those of a consumer group get new
-   * targets with their next heartbeats.
-   * @returns false if there is nobody to do so
+   * Forces a rebalance. The members of a classic group must join again, and those of a consumer
+   * group get new target assignments with their next heartbeats.
+   * @returns false if no rebalance was started, for example because the group has no members
    */
   rebalance(groupId: string): boolean {
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
@@ -347,14 +379,20 @@ export class GroupCoordinator {
     return this.#offsets.commit(request)
   }
 
-  /** @returns an error for the whole, else one for each of the offsets */
+  /**
+   * Handles a TxnOffsetCommit request.
+   * @returns one error for the whole request, or a result for each offset
+   */
   commitTransactionalOffsets(
     request: TransactionalCommitRequest,
   ): Steps<ErrorName | readonly ErrorName[]> {
     return this.#offsets.commitInTransaction(request)
   }
 
-  /** A partition of `__consumer_offsets` has another leader, or leader epoch: whoever waits for its groups asks anew. */
+  /**
+   * Unloads a partition of `__consumer_offsets` whose leader or leader epoch has changed. Requests
+   * that wait for its groups get NOT_COORDINATOR, so their clients look for the coordinator again.
+   */
   leaderChanged(partition: number): void {
     this.#deleted.leaderChanged(partition)
     this.#unload(partition)
@@ -369,43 +407,61 @@ export class GroupCoordinator {
     else group.stopTimers()
   }
 
-  /** A log was opened again. It may have a record that was refused, or lack some that were not durable. */
+  /**
+   * Unloads a partition of `__consumer_offsets` whose log has been reopened. The log may differ
+   * from the state in memory: it may contain a record whose append was refused, or lack records
+   * that were not durable.
+   */
   reopened({ topic, partition }: TopicPartition): void {
     if (topic === OFFSETS_TOPIC) this.#unload(partition)
   }
 
-  /** Where a group's records belong: a partition of `__consumer_offsets`. */
+  /** Returns the partition of `__consumer_offsets` that holds a group's records. */
   partitionFor(groupId: string): number {
     return this.#table.log.partitionFor(groupId)
   }
 
-  /** A marker was appended to a partition of `__consumer_offsets`: the producer's offsets there count, or are dropped. */
+  /**
+   * Applies a transaction marker that was appended to a partition of `__consumer_offsets`. The
+   * producer's pending offsets in that partition take effect or are dropped.
+   */
   transactionEnded(partition: number, producerId: bigint, outcome: 'COMMIT' | 'ABORT'): void {
     this.#table.transactionEnded(partition, producerId, outcome)
   }
 
-  /** Changes no answer, but leaves {@link fetchOffsetsInSteps} less to do after a large transaction. */
+  /**
+   * Applies the offsets of ended transactions to a group, which the store otherwise does lazily.
+   * This changes no answer, but leaves {@link fetchOffsetsInSteps} less to do after a large
+   * transaction.
+   */
   settleOffsets(groupId: string): Generator<undefined, void, void> {
     return this.#table.offsets.settleInSteps(groupId)
   }
 
-  /** {@link OffsetStore.roughCountOf} */
+  /** Returns the approximate number of a group's offsets. See {@link OffsetStore.roughCountOf}. */
   offsetCount(groupId: string): number {
     return this.#table.offsets.roughCountOf(groupId)
   }
 
-  /** The protocols and assignments of a group's members, in a classic one with their ids; 0 without such a group. */
+  /**
+   * Returns the size of the protocols and assignments of a group's members, including their ids in
+   * a classic group. Returns 0 for an unknown group.
+   */
   memberBytes(groupId: string): number {
     const group = this.#table.find(groupId)
     return (group?.protocolBytes ?? 0) + (group?.type === 'classic' ? group.nameChars : 0)
   }
 
-  /** See {@link isLargeGroup}. */
+  /** Whether even a short request for the group may take long. See {@link isLargeGroup}. */
   isLarge(groupId: string, added: readonly string[] = []): boolean {
     return isLargeGroup(this.#table.find(groupId), added, this.#image())
   }
 
-  /** @param member names itself and its epoch, if it is one of a consumer group */
+  /**
+   * Handles one group of an OffsetFetch request.
+   * @param wanted the partitions to look up, or undefined for all offsets of the group
+   * @param member the id and epoch of the client, if it is a member of a consumer group
+   */
   fetchOffsetsInSteps(
     groupId: string,
     wanted: OffsetQuery['wanted'],
@@ -415,7 +471,7 @@ export class GroupCoordinator {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
   }
 
-  /** All offsets of a group, for a reader that pauses. */
+  /** Iterates over all offsets of a group. The caller may pause between them. */
   eachOffset(groupId: string): Iterable<FetchedOffset> {
     return this.#offsets.each(groupId)
   }
@@ -428,14 +484,21 @@ export class GroupCoordinator {
     return yield* this.#retryIfChanged(groupId, () => this.#offsets.delete(groupId, unwanted))
   }
 
-  /** For work that depends on a group and on which offsets it has. */
+  /**
+   * Runs `work`, and restarts it if the group changes or commits offsets between two steps. After
+   * repeated restarts the result is COORDINATOR_LOAD_IN_PROGRESS, so that the client retries.
+   */
   #retryIfChanged<Result>(groupId: string, work: () => Steps<Result>): Steps<Result | ErrorName> {
     const table = this.#table
     const stateOf = (): unknown[] => [...table.stateOf(groupId), table.find(groupId)?.commitCount]
     return retryIfChanged<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
   }
 
-  /** The topics were removed from the metadata: takes their offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
+  /**
+   * Returns the steps that delete the offsets of topics which were removed from the metadata. They
+   * also work during a shutdown. If `__consumer_offsets` itself is among the topics, all groups are
+   * unloaded first. See {@link DeletedTopics.remove}.
+   */
   topicsDeleted(topics: readonly string[], mostSlices?: number): Iterable<void> {
     const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)
     const removal = this.#deleted.remove(others, mostSlices)
@@ -443,7 +506,9 @@ export class GroupCoordinator {
   }
 
   *#unloadAllBefore(rest: Iterable<void>): Generator<void, void, void> {
-    // One partition may hold all groups. Nobody sees half of one while there is no topic; in a cluster a new one may come.
+    // One partition may hold all groups, so they are forgotten in steps. No client sees a
+    // half-unloaded partition while the topic does not exist. In a cluster the topic may be created
+    // again meanwhile, and the rest is then unloaded by whole partitions.
     const steps = this.#table.forgetAll((group) => this.#dismiss(group))
     while (!this.#image().topics.has(OFFSETS_TOPIC) && steps.next().done !== true) yield
     for (const partition of this.#table.begunPartitions) {
@@ -453,14 +518,20 @@ export class GroupCoordinator {
     yield* rest
   }
 
-  /** Undefined if there is no such group, `consumer` for a group of the consumer protocol. */
+  /**
+   * Describes a classic group. Returns undefined if there is no such group, and `consumer` if it
+   * uses the consumer protocol.
+   */
   describe(groupId: string): DescribedGroup | 'consumer' | ErrorName | undefined {
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
     if (group === undefined || typeof group === 'string') return group
     return group.type === 'consumer' ? 'consumer' : describeClassic(group)
   }
 
-  /** Undefined if there is no such group, `classic` for a group of the classic protocol. */
+  /**
+   * Describes a consumer group. Returns undefined if there is no such group, and `classic` if it
+   * uses the classic protocol.
+   */
   describeConsumerGroup(
     groupId: string,
   ): DescribedConsumerGroup | 'classic' | ErrorName | undefined {
@@ -473,7 +544,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * When a member of the group last got an assignment, by `performance.now()`.
+   * Returns the time at which a member of the group last got an assignment, by `performance.now()`,
+   * or 0 if none has.
    * @internal
    */
   assignedAtMs(groupId: string): number {
@@ -518,7 +590,7 @@ export class GroupCoordinator {
 /**
  * Whether even a short request for a group may take long, because the group has many members,
  * topics or partitions.
- * @param added the topics that the request would subscribe it to
+ * @param added the topics that the request would subscribe the group to
  */
 function isLargeGroup(
   group: Group | undefined,

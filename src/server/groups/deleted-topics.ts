@@ -6,20 +6,27 @@ import { RestartableTimer } from '../scheduling/clock.ts'
 import { writeOffsetTombstones, OFFSETS_AT_ONCE } from './offset-deletion.ts'
 import type { GroupTable } from './table.ts'
 
-/** After a partition could not be read or written. */
+/** The delay before the next pass if a partition could not be read or written. */
 const RETRY_MS = 5000
-/** While partitions are being read: each is cleared without waiting for the others. */
+/**
+ * The delay between passes while partitions are still loading. It is short so that each is cleared
+ * without waiting for the others.
+ */
 const LOADING_MS = 200
 
+/** The steps of one attempt to clear all partitions. Other work may run at each `yield`. */
 type Pass = Generator<void, void, void>
 
 /**
- * Takes the offsets of deleted topics away. A new topic may get the name, and its consumers would skip records.
+ * Removes the committed offsets of deleted topics. Otherwise a new topic with the same name would
+ * inherit them, and its consumers would skip records.
  *
- * Deletions have rising numbers, and each partition of `__consumer_offsets` is cleared up to one of them. A partition that is
- * behind hides the names of the later ones, and is tried again. Kafka tries once.
+ * Each deletion gets a sequence number. A partition of `__consumer_offsets` is cleared up to a
+ * number once it has the tombstones for all deletions up to that one. Until then, its offsets for
+ * the deleted topics are hidden from clients, and the partition is retried. Kafka tries only once.
  *
- * Offsets with the id of the topic that has the name now stay: an earlier leader took them while the metadata lagged here.
+ * An offset that carries the id of the topic which currently has the name is kept. An earlier
+ * leader of the partition accepted it while this broker's metadata lagged.
  *
  * Kafka: coordinator/group/OffsetMetadataManager.java, onPartitionsDeleted
  */
@@ -27,12 +34,18 @@ export class DeletedTopics {
   readonly #table: GroupTable
   readonly #image: () => MetadataImage
   readonly #retry: RestartableTimer
-  /** The number of the last deletion of each name, in rising order. A name stays until all partitions are cleared of it. */
+  /**
+   * The sequence number of the latest deletion of each topic name, in rising order. A name stays
+   * until all partitions are cleared of it.
+   */
   readonly #numbers = new ChurnedMap<string, number>()
-  /** By partition. */
+  /** The last sequence number that each partition of `__consumer_offsets` has been cleared of. */
   readonly #clearedUpTo = new Map<number, number>()
   #lastNumber = 0
-  /** The deletions up to this one are left to {@link #retry}. */
+  /**
+   * The last sequence number that has had its first pass. Any remaining work up to it is left to
+   * the retry timer.
+   */
   #triedUpTo = 0
 
   constructor(table: GroupTable, image: () => MetadataImage) {
@@ -41,7 +54,11 @@ export class DeletedTopics {
     this.#retry = new RestartableTimer(table.clock)
   }
 
-  /** @returns whether an offset of the group is a deleted topic's. Without one, whether any of the name may be: it takes no new ones then. */
+  /**
+   * Returns a test of whether an offset of the group belongs to a deleted topic and must be hidden.
+   * Without `offset`, the test says whether the topic name still awaits clearing, in which case the
+   * group accepts no commits for it.
+   */
   hiddenFrom(groupId: string): (topic: string, offset?: CommittedOffset) => boolean {
     let partition: number | undefined
     return (topic, offset) =>
@@ -51,23 +68,30 @@ export class DeletedTopics {
   }
 
   /**
-   * Hides the offsets at once.
-   * @param mostSlices that the steps read; partitions that need more are cleared in the background
-   * @returns steps that take the offsets away; they wait for no other thread, so a stop can finish them
+   * Hides the offsets of deleted topics at once, and returns the steps that write their tombstones.
+   * The steps wait for no other thread, so a shutdown can finish them.
+   * @param maxSlices the maximum number of slices of `__consumer_offsets` that the steps load
+   * (server/coordinator/loader.ts). Partitions that need more are cleared in the background.
    */
   remove(topics: Iterable<string>, mostSlices = Infinity): Pass {
     for (const topic of topics) this.#add(topic)
     return this.#removeUpTo(this.#lastNumber, mostSlices)
   }
 
-  /** {@link remove} in the background, for deletions that a crash may have interrupted. */
+  /**
+   * Does the work of {@link remove} in the background, for deletions that a crash may have
+   * interrupted.
+   */
   resume(topics: Iterable<string>): void {
     for (const topic of topics) this.#add(topic)
     this.#triedUpTo = this.#lastNumber
     this.#tryLater(0)
   }
 
-  /** Tries a partition no more: another leader may take offsets of a new topic there. */
+  /**
+   * Stops retrying a partition whose leader has changed, because the other leader may accept
+   * offsets of a new topic with the same name.
+   */
   leaderChanged(partition: number): void {
     this.#markCleared(partition, this.#triedUpTo)
   }
@@ -89,7 +113,11 @@ export class DeletedTopics {
     return topicId === this.#image().topics.get(topic)?.topicId
   }
 
-  /** A tombstone takes all offsets of a key. The committed one decides: pending ones count only if they are later. */
+  /**
+   * Whether a key must get no tombstone, because its offset belongs to the topic that currently has
+   * the name. A tombstone would remove the committed and the pending offsets alike. The committed
+   * offset decides if there is one, since pending offsets take effect only if they are later.
+   */
   #isSpared(key: OffsetKey): boolean {
     if (!this.#image().topics.has(key.topic)) return false
     const { offsets } = this.#table
@@ -129,7 +157,10 @@ export class DeletedTopics {
     yield* this.#pass(this.#triedUpTo, this.#table.loadSlice() ? RETRY_MS : LOADING_MS)
   }
 
-  /** Clears the partitions that are read by now. @param againMs until the next pass, if some stay behind */
+  /**
+   * Clears the partitions that are fully loaded of the deletions up to `upTo`.
+   * @param retryMs the delay before the next pass, if some partitions remain uncleared
+   */
   *#pass(upTo: number, againMs: number): Pass {
     const table = this.#table
     try {
@@ -151,7 +182,11 @@ export class DeletedTopics {
     }
   }
 
-  /** @param partitions loses those that take no tombstones */
+  /**
+   * Writes tombstones for all offsets of the deleted topics.
+   * @param partitions the partitions to clear. A partition that rejects a tombstone is removed from
+   * the map.
+   */
   *#removeAll(partitions: Map<number, unknown>): Pass {
     let some: OffsetKey[] = []
     let looked = 0
@@ -165,7 +200,10 @@ export class DeletedTopics {
     yield* this.#writeOffsetTombstones(some, partitions)
   }
 
-  /** Each partition may wait for the disk, and has a step of its own. */
+  /**
+   * Writes the tombstones for some keys. Each partition gets a step of its own, because its append
+   * may wait for the disk.
+   */
   *#writeOffsetTombstones(keys: readonly OffsetKey[], partitions: Map<number, unknown>): Pass {
     const byPartition = new Map<number, OffsetKey[]>()
     for (const key of keys) {
@@ -176,7 +214,8 @@ export class DeletedTopics {
     }
     for (const [i, [partition, all]] of [...byPartition].entries()) {
       if (i > 0) yield
-      // Another pass may have ended, and a new topic have offsets by now.
+      // Decide at the time of the write: another pass may have finished meanwhile, and a new topic
+      // may already have offsets.
       const isDoomed = (key: OffsetKey): boolean =>
         this.#hides(partition, key.topic) && !this.#isSpared(key)
       if (!(yield* writeOffsetTombstones(this.#table, partition, all, isDoomed)))
@@ -184,7 +223,10 @@ export class DeletedTopics {
     }
   }
 
-  /** And the oldest of too many: a partition may stay offline. */
+  /**
+   * Forgets the deletions that all partitions are cleared of. It also forgets the oldest ones
+   * beyond `REMEMBERED_REMOVALS`, because a partition may stay offline.
+   */
   #forgetCleared(): void {
     const cleared = this.#partitionsBehind(this.#triedUpTo).reduce(
       (least, partition) => Math.min(least, this.#clearedUpTo.get(partition) ?? 0),

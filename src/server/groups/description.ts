@@ -9,7 +9,10 @@ import { preferredAssignor } from './consumer/target.ts'
 export interface DescribedGroup {
   readonly state: GroupState
   readonly protocolType: string
-  /** Empty unless the group is Stable, as is the members' metadata. */
+  /**
+   * The selected protocol. It is empty unless the group is Stable, and so is each member's
+   * `metadata`.
+   */
   readonly protocolName: string
   readonly members: readonly {
     readonly memberId: string
@@ -57,7 +60,10 @@ export function describeClassic(group: ClassicGroup): DescribedGroup {
   }
 }
 
-/** @param defaultAssignor in use if no member prefers another */
+/**
+ * Describes a consumer group, with the target assignment of each member.
+ * @param defaultAssignor the assignor that is in use if no member prefers another
+ */
 export function describeConsumer(
   group: ConsumerGroup,
   defaultAssignor: string,

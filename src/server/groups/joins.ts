@@ -14,7 +14,9 @@ import { groupRecord } from './records.ts'
 import { hasFalseLength } from './subscribed-topics.ts'
 import type { Group, GroupTable } from './table.ts'
 
-/** The limit for one member's protocols together. More would not fit the group's record. */
+/**
+ * The limit for the total size of one member's protocols. More would not fit in the group's record.
+ */
 export const MAX_METADATA_BYTES = 1_048_576
 
 interface JoinOptions {
@@ -43,7 +45,11 @@ export class GroupJoins {
     this.#options = options
   }
 
-  /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
+  /**
+   * Handles a JoinGroup request, and passes the result to `answer`, possibly later. The steps pause
+   * only for a join to a consumer group. The caller must run them to their end, because later
+   * requests of that group wait for that.
+   */
   *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
     const join = (): Steps<void> => this.#join(request, answer)
     if (this.#table.find(request.groupId)?.type !== 'consumer') return runToCompletion(join())
@@ -92,7 +98,7 @@ export class GroupJoins {
       }
       return
     }
-    // An empty consumer group gives way to a classic one.
+    // An empty consumer group is replaced by a classic one, so it knows no member id.
     if (known?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const group = this.#classicGroup(groupId, known)
     if (typeof group === 'string') return refuse(group)
@@ -100,6 +106,10 @@ export class GroupJoins {
     this.#options.membership.join(group, request, answer)
   }
 
+  /**
+   * Whether a group may grow by `addedBytes` under the limit for the protocols and assignments of
+   * all groups.
+   */
   #hasRoomFor(group: Group | undefined, addedBytes: number): boolean {
     const neededBytes = addedBytes - (group?.type === 'classic' ? group.spareBytes : 0)
     return (
@@ -108,7 +118,11 @@ export class GroupJoins {
     )
   }
 
-  /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
+  /**
+   * Returns the classic group to join, and creates it if necessary. The record of a new group is
+   * written first, in one batch with the tombstones of any consumer or streams group that had its
+   * id.
+   */
   #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
     if (!this.#table.others.givesWay(groupId, this.#options.image()))
       return 'INCONSISTENT_GROUP_PROTOCOL'
@@ -126,7 +140,10 @@ export class GroupJoins {
     )
   }
 
-  /** Writes a classic group's record with new assignments, if they fit the limits. @returns the error otherwise */
+  /**
+   * Writes a classic group's record with new assignments, if they fit the limits.
+   * @returns the error for the client, or undefined if the record was written
+   */
   write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
     const { log } = this.#table
     const partition = log.partitionFor(group.groupId)
@@ -139,7 +156,8 @@ export class GroupJoins {
       for (const id of [memberId, member.groupInstanceId ?? '', member.clientId]) {
         recordBytes += Buffer.byteLength(id)
       }
-      // Hundreds of megabytes are not copied into a record only to be refused.
+      // Stop early, so that hundreds of megabytes are not copied into a record that would be
+      // refused.
       if (recordBytes > mostBytes) return TOO_LARGE
       addedBytes += assignedBytes - member.assignment.length
     }

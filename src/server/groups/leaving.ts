@@ -1,31 +1,46 @@
+/**
+ * Divides the members of a large LeaveGroup request into chunks. The coordinator removes one chunk
+ * at a time and lets other requests run in between. A chunk must be quick to remove, and its
+ * tombstones must fit in one batch.
+ */
 import { partitionCountOf } from '../../assignors/assignment.ts'
 import { RECORD_BYTES } from '../coordinator/append.ts'
 import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
 import type { Group } from './table.ts'
 
-/** Members that are taken out together; more would not fit a batch. */
+/** The maximum number of members in a chunk. More would not fit in a batch. */
 const MEMBERS_AT_ONCE = 1000
-/** Fewer are if they name so many topics or protocols together: each name is counted down. */
+/**
+ * The maximum total number of topic or protocol names of a chunk's members. The group keeps a count
+ * for each name, and must decrement it.
+ */
 const NAMES_AT_ONCE = 10_000
-/** A longer name counts as several. */
+/** A long name counts as one name for each time this many bytes. */
 const BYTES_PER_NAME = 256
-/** So many take as long to release. */
+/** The number of assigned partitions that take as long to release as one name. */
 const PARTITIONS_PER_NAME = 5
-/** Or if their tombstones would not fit a batch, whose refusal would leave them all in the group; so many bytes at most. */
+/**
+ * The cap on the batch size from which a chunk's budget for tombstones is computed. If the batch
+ * were refused as too large, all members of the chunk would stay in the group.
+ */
 const BYTES_AT_ONCE = 1_000_000
-/** Of a member of a consumer group. */
+/** The number of tombstones that remove one member of a consumer group. */
 const TOMBSTONES = 3
 
-/** Who leaves a group. An administrator names a static member by its instance id only. */
+/**
+ * A member that leaves a group. An administrator names a static member by its instance id only,
+ * with an empty member id.
+ */
 export interface Leaving {
   readonly memberId: string
   readonly groupInstanceId: string | null
 }
 
 /**
- * How many of those who leave can be taken out in one step, from the first on: at least one, if there is any.
- * @param log the other half of its largest batch is left for further records
+ * Returns how many members at the start of `leaving` form the next chunk. The result is at least 1
+ * unless the list is empty. Their tombstones take at most half of the largest batch that `log`
+ * accepts, which leaves room for the other records of the change.
  */
 export function leavingAtOnce(group: Group, leaving: readonly Leaving[], log: GroupLog): number {
   const mostBytes = Math.min(BYTES_AT_ONCE, log.maxBatchBytes(log.partitionFor(group.groupId))) / 2
@@ -38,6 +53,7 @@ export function leavingAtOnce(group: Group, leaving: readonly Leaving[], log: Gr
   return count < 0 ? leaving.length : count
 }
 
+/** Returns the cost of removing a member, measured in names. */
 function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
   if (group.type === 'consumer') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)

@@ -17,31 +17,44 @@ import type { Partition } from '../replicas/partition.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 
 const VERIFICATION = 'transaction.partition.verification.enable'
+/** The number of bytes that are encoded into a batch between two pauses. */
 const BYTES_PER_STEP = 8192
-/** Of a batch of several records, whatever the topic allows: it is appended in one step, and a small request can make it large. */
+/**
+ * The maximum size of a batch with several records, even if the topic allows more. A batch is
+ * appended without a pause, and a small request can produce a large one.
+ */
 const MAX_BYTES = 8 * 1024 * 1024
-/** Of a classic group's record, which each return of a static member writes anew. */
+/**
+ * The maximum size of a classic group's record, which is written again each time that a static
+ * member returns.
+ */
 const MAX_RECORD_BYTES = 16 * 1024 * 1024
-/** Of an offset, without its names. */
+/** The size of an offset's tombstone, without the group id and the topic name. */
 const TOMBSTONE_BYTES = 17
 
 /** What a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
-/** A batch that is not appended yet; undefined if nothing is to be written, or the error for the client. */
+/**
+ * The result of {@link GroupLog.build}: an encoded batch that is not appended yet, the error for
+ * the client, or undefined if there is nothing to write.
+ */
 export type GroupBatch =
   | { readonly bytes: Buffer; readonly isTransactional: boolean; readonly isLoneTombstone: boolean }
   | ErrorName
   | undefined
 
-/** The events of a partition's log, in order. */
+/** An item that is read from a partition of `__consumer_offsets`, in log order. */
 export type GroupEvent =
   | {
       readonly kind: 'record'
       readonly record: GroupRecord
       readonly raw: CoordinatorRecord
       readonly offset: bigint
-      /** Of the transaction that it is part of; undefined if it takes effect at once. */
+      /**
+       * The producer of the transaction that the record belongs to, or undefined if the record
+       * takes effect at once.
+       */
       readonly producerId: bigint | undefined
     }
   | {
@@ -49,7 +62,7 @@ export type GroupEvent =
       readonly producerId: bigint
       readonly outcome: 'COMMIT' | 'ABORT'
     }
-  /** Compaction keeps one for each producer. */
+  /** A batch without records. Compaction keeps one for each producer. */
   | { readonly kind: 'empty batch' }
 
 /** The offset of the first written record, or the error for the client. */
@@ -62,7 +75,10 @@ export type GroupAppend = { readonly baseOffset: bigint } | ErrorName
  * Kafka: coordinator/common/runtime/CoordinatorRuntime.java, core/coordinator/group/CoordinatorLoaderImpl.scala
  */
 export class GroupLog extends CoordinatorLog {
-  /** A read-only broker keeps changes in memory only. */
+  /**
+   * Whether the broker is read-only. Appends then succeed without writing, so changes exist only in
+   * memory.
+   */
   readonly #readOnly: boolean
   readonly #config: BrokerConfig
 
@@ -78,7 +94,10 @@ export class GroupLog extends CoordinatorLog {
     return this.#readOnly
   }
 
-  /** Until the topic exists, this is the number that it will be created with. */
+  /**
+   * The number of partitions. Until the topic exists, this is the number that it will be created
+   * with.
+   */
   override get partitionCount(): number {
     return super.partitionCount || this.#config.number('offsets.topic.num.partitions')
   }
@@ -92,13 +111,16 @@ export class GroupLog extends CoordinatorLog {
     return this.#readOnly || super.serves(partition)
   }
 
-  /** Also while it is offline. */
+  /** Whether this broker leads the partition, even if its log is offline. */
   isLedHere(partition: number): boolean {
     const target = this.target(partition)
     return typeof target !== 'string' || target === 'KAFKA_STORAGE_ERROR'
   }
 
-  /** A mount has a limit too: it makes the records that it does not append. */
+  /**
+   * Returns the size limit for a batch of the partition. A read-only broker has a limit too,
+   * because it builds records although it does not append them.
+   */
   maxBatchBytes(partition: number): number {
     const target = this.target(partition)
     return this.#readOnly || typeof target === 'string'
@@ -106,12 +128,15 @@ export class GroupLog extends CoordinatorLog {
       : Math.min(target.log.config.maxMessageBytes, MAX_RECORD_BYTES)
   }
 
-  /** No batch holds so many tombstones of offsets beside that of their group. */
+  /**
+   * Returns a number of offset tombstones that is certain not to fit in one batch together with
+   * their group's tombstone.
+   */
   mostTombstones(partition: number): number {
     return Math.floor(Math.min(this.maxBatchBytes(partition), MAX_BYTES) / TOMBSTONE_BYTES) + 1
   }
 
-  /** Appends in one batch, whole or not at all. */
+  /** Appends records atomically, in one batch. */
   append(partition: number, records: readonly CoordinatorRecord[]): GroupAppend {
     return this.appendBatch(
       partition,
@@ -120,9 +145,10 @@ export class GroupLog extends CoordinatorLog {
   }
 
   /**
-   * Makes a batch with a record for each item, and gives up as soon as it is too large: each record has the group's id, so a small
-   * request can ask for gigabytes. A lone tombstone is never too large: the log has taken its record, which was larger.
-   * @param producer the records are part of its transaction
+   * Builds a batch with a record for each item. It stops as soon as the batch is too large, because
+   * each record repeats the group id, so a small request can produce gigabytes. A single tombstone
+   * is never too large, since the log has accepted the larger record that it deletes.
+   * @param producer the producer whose transaction the records belong to, if any
    */
   *build<Item>(
     partition: number,
@@ -137,7 +163,8 @@ export class GroupLog extends CoordinatorLog {
     const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MAX_BYTES) : maxMessageBytes
     const timestamp = BigInt(this.clock.now())
     const builder = new BatchBuilder({
-      // A transaction's batches all begin at 0: the log does not check a coordinator's sequences.
+      // Every batch begins at sequence 0, because the log does not check the sequences of a
+      // coordinator's appends.
       baseSequence: 0,
       ...(producer !== undefined && { ...producer, isTransactional: true }),
     })
@@ -157,7 +184,11 @@ export class GroupLog extends CoordinatorLog {
     return bytes && { bytes, isTransactional: producer !== undefined, isLoneTombstone }
   }
 
-  /** Appends what {@link build} has made. */
+  /**
+   * Appends the result of {@link build}. The base offset is −1 if there was nothing to write.
+   * @param guard the guard from the verification of a transactional batch, which the log checks if
+   * verification is enabled
+   */
   appendBatch(
     partition: number,
     batch: GroupBatch,
@@ -176,8 +207,10 @@ export class GroupLog extends CoordinatorLog {
   }
 
   /**
-   * Reads a partition up to its high watermark; a leader with followers reads to the end, because its high watermark follows
-   * later. Records of unknown types and damaged records are skipped; `onDamage` is called for the latter.
+   * Returns a reader that passes a partition's events to `onEvent`. It reads up to the high
+   * watermark, or to the log end if the partition has followers, because a new leader's high
+   * watermark catches up only later. Records of unknown types and damaged records are skipped, and
+   * `onDamage` is called for the latter.
    */
   reader(
     partition: number,

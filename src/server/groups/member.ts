@@ -8,28 +8,39 @@ export interface GroupProtocol {
   readonly metadata: Buffer
 }
 
-/** Clients name up to five. */
+/** The number of protocols that counts as normal for one member. Real clients name up to five. */
 const FEW_PROTOCOLS = 8
-/** Far more than its memory: a collection of the heap takes 0.2 s with the objects of a million. */
+/**
+ * The size that is charged for each protocol beyond `FEW_PROTOCOLS`. It is far more than the
+ * protocol's memory, because a garbage collection takes 0.2 s with the objects of a million
+ * protocols.
+ */
 const FURTHER_PROTOCOL_BYTES = 4096
 
-/** Names and metadata, and a charge for each protocol beyond a few. */
+/**
+ * Returns the size with which protocols count against the broker's limits: their names and
+ * metadata, plus a charge for each protocol beyond the first few.
+ */
 export function sizeOfProtocols(protocols: readonly GroupProtocol[]): number {
   const charge = Math.max(0, protocols.length - FEW_PROTOCOLS) * FURTHER_PROTOCOL_BYTES
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, charge)
 }
 
-/** The fields of a member's join. */
+/** The fields that identify a member and its client. */
 export interface MemberIdentity {
   readonly memberId: string
-  /** Of a static member, else null. */
+  /** The `group.instance.id` of a static member, or null for a dynamic member. */
   readonly groupInstanceId: string | null
   readonly clientId: string
-  /** As Java prints an address: `/127.0.0.1`. */
+  /** The client's address as Java prints it, such as `/127.0.0.1`. */
   readonly clientHost: string
 }
 
-/** Kafka: coordinator/group/classic/ClassicGroupMember.java */
+/**
+ * A member of a classic group.
+ *
+ * Kafka: coordinator/group/classic/ClassicGroupMember.java
+ */
 export class GroupMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
@@ -39,14 +50,26 @@ export class GroupMember {
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
   #protocols: readonly GroupProtocol[] = []
-  /** Only of more than a few: long names are slow to compare. */
+  /**
+   * An index of the protocols by name, because long names are slow to compare. It is undefined if
+   * the member has only a few protocols.
+   */
   #byName: ReadonlyMap<string | null, GroupProtocol> | undefined
   assignment: Buffer = NO_ASSIGNMENT
-  /** In its first join phase: then silence ends it even while it waits. */
+  /**
+   * Whether the member is in its first join phase. Its session can then expire even while it waits
+   * for the answer.
+   */
   isNew = false
-  /** Answers the join that waits for the phase to end. */
+  /**
+   * The callback that answers the member's JoinGroup request, or undefined if no request is waiting
+   * for the join phase to end.
+   */
   awaitingJoin: ((answer: JoinAnswer) => void) | undefined
-  /** Answers the sync that waits for the leader's. */
+  /**
+   * The callback that answers the member's SyncGroup request, or undefined if no request is waiting
+   * for the leader's assignment.
+   */
   awaitingSync: ((answer: SyncAnswer) => void) | undefined
   readonly session: RestartableTimer
 
@@ -85,18 +108,25 @@ export class GroupMember {
         : undefined
   }
 
-  /** The first with that name. */
+  /** Returns the member's first protocol with that name. */
   findProtocol(protocolName: string | null): GroupProtocol | undefined {
     if (this.#byName !== undefined) return this.#byName.get(protocolName)
     return this.#protocols.find(({ name }) => name === protocolName)
   }
 
-  /** It is known to be there without a heartbeat: it waits for an answer, and not for the first time. */
+  /**
+   * Whether the member counts as alive without a heartbeat, because it is waiting for the answer to
+   * a join or sync and is not new.
+   */
   get hasSatisfiedHeartbeat(): boolean {
     return !this.isNew && (this.awaitingJoin !== undefined || this.awaitingSync !== undefined)
   }
 
-  /** @throws if the member does not support the protocol, which the vote rules out */
+  /**
+   * Returns the member's metadata for a protocol.
+   * @throws if the member does not support the protocol, which cannot happen for the group's
+   * selected protocol
+   */
   metadata(protocolName: string | null): Buffer {
     const protocol = this.findProtocol(protocolName)
     if (protocol === undefined) {
@@ -105,7 +135,7 @@ export class GroupMember {
     return protocol.metadata
   }
 
-  /** Same protocols in the same order, with the same metadata. */
+  /** Whether the member has the same protocols in the same order, with the same metadata. */
   matches(protocols: readonly GroupProtocol[]): boolean {
     return (
       protocols.length === this.protocols.length &&
@@ -116,7 +146,7 @@ export class GroupMember {
     )
   }
 
-  /** @returns whether a join waited */
+  /** Answers the member's waiting JoinGroup request, and returns whether there was one. */
   answerJoin(answer: JoinAnswer): boolean {
     const waiting = this.awaitingJoin
     this.awaitingJoin = undefined
@@ -124,7 +154,7 @@ export class GroupMember {
     return waiting !== undefined
   }
 
-  /** @returns whether a sync waited */
+  /** Answers the member's waiting SyncGroup request, and returns whether there was one. */
   answerSync(answer: SyncAnswer): boolean {
     const waiting = this.awaitingSync
     this.awaitingSync = undefined

@@ -17,21 +17,33 @@ import { isLongName } from '../long-names.ts'
 import { GroupMember, type GroupProtocol } from './member.ts'
 import { assignmentsOf } from './records.ts'
 
-/** From this version on a member without an id is first assigned one, and joins with it. KIP-394 */
+/**
+ * The first version of JoinGroup in which a member without an id is assigned one, and must join
+ * again with it (KIP-394).
+ */
 export const MEMBER_ID_VERSION = 4
-/** From this version on the answer can tell a leader to skip the assignment. KIP-814 */
+/**
+ * The first version of JoinGroup whose response can tell a leader to skip the assignment (KIP-814).
+ */
 const SKIP_ASSIGNMENT_VERSION = 9
 /** Session timeout of a new member while its first join waits. Kafka: classicGroupNewMemberJoinTimeoutMs */
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000
-/** A rebalance timeout of 0 would keep the broker busy until the member's session is over. */
+/**
+ * The minimum wait before a join phase that no member has joined is checked again. Without it, a
+ * rebalance timeout of 0 would keep the broker busy until the member's session expires.
+ */
 const LEAST_RETRY_MS = 1000
+/** The delay before the failed write of an Empty group's record is retried. */
 const WRITE_AGAIN_MS = 5000
-/** The timers of so many take a millisecond or two. */
+/**
+ * The number of members whose sessions are started, or which are removed, without a pause. Their
+ * timers take a millisecond or two.
+ */
 const SESSIONS_AT_ONCE = 500
 
 export interface MembershipSettings {
   readonly initialRebalanceDelayMs: number
-  /** Members of one group. */
+  /** The maximum number of members in one group. */
   readonly maxGroupSize: number
 }
 
@@ -48,10 +60,16 @@ export interface JoinRequest {
   readonly clientHost: string
 }
 
-/** An empty group keeps it. Kafka's own have eight characters at most. */
+/**
+ * The limit for the length of a protocol type, which even an empty group keeps. Kafka's own types
+ * have at most eight characters.
+ */
 const MAX_PROTOCOL_TYPE_LENGTH = 255
 
-/** Whether a join has a name that the broker refuses to keep. The id of a member is made of the others. */
+/**
+ * Whether a join contains a name that is too long for the broker to keep. The member id is not
+ * checked, because the broker makes it from the client id or the instance id.
+ */
 export function hasLongName(request: JoinRequest): boolean {
   const { clientId, groupInstanceId, protocolType, protocols } = request
   return (
@@ -71,8 +89,9 @@ export interface SyncRequest {
 }
 
 /**
- * Transitions of a group: joining, syncing, heartbeats, leaving, and timeouts. Answers may come later, through callbacks;
- * everything else is synchronous. State that a restart needs is written before it is answered.
+ * The state machine of classic groups: joining, syncing, heartbeats, leaving and timeouts. Answers
+ * may come later, through callbacks, and everything else is synchronous. State that a restart needs
+ * is written before the request is answered.
  *
  * Kafka: coordinator/group/GroupMetadataManager.java (classicGroup… methods)
  */
@@ -81,7 +100,10 @@ export class GroupMembership {
   readonly #settings: MembershipSettings
   readonly #write: (group: ClassicGroup, assignments: GroupAssignments) => ErrorName | undefined
 
-  /** @param options.write makes the group durable. @returns the error if that failed */
+  /**
+   * @param options.write writes the group's record with these assignments, and returns the error if
+   * that fails
+   */
   constructor(options: {
     readonly clock: Clock
     readonly settings: MembershipSettings
@@ -112,7 +134,11 @@ export class GroupMembership {
     }
   }
 
-  /** Kafka: acceptJoiningMember */
+  /**
+   * Whether the group's maximum size allows this member to join.
+   *
+   * Kafka: acceptJoiningMember
+   */
   #accepts(group: ClassicGroup, memberId: string): boolean {
     const { maxGroupSize } = this.#settings
     const member = group.members.get(memberId)
@@ -198,7 +224,13 @@ export class GroupMembership {
     this.#rebalanceOrCompleteJoin(group)
   }
 
-  /** Kafka: updateStaticMemberThenRebalanceOrCompleteJoin */
+  /**
+   * Handles a known static member that joins without a member id. A Stable group does not rebalance
+   * if its selected protocol stays the same. If the group's record cannot be written, the old
+   * member is restored.
+   *
+   * Kafka: updateStaticMemberThenRebalanceOrCompleteJoin
+   */
   #replaceStatic(
     group: ClassicGroup,
     request: JoinRequest,
@@ -237,7 +269,8 @@ export class GroupMembership {
       const skipAssignment = group.leader === memberId
       group.answerJoin(member, { ...joined(group, memberId), skipAssignment })
     } else {
-      // An old leader would assign again if the answer named it as leader, so the answer names its old id.
+      // A leader with an older version would compute a new assignment if the answer named it as
+      // leader, so the answer names its old id.
       const leader = leaderBefore ?? ''
       group.answerJoin(member, { ...joined(group, memberId), members: [], leader })
     }
@@ -284,7 +317,12 @@ export class GroupMembership {
     })
   }
 
-  /** Kafka: completeClassicGroupJoin */
+  /**
+   * Ends the join phase: removes the dynamic members that have not joined, starts the next
+   * generation and answers the waiting joins.
+   *
+   * Kafka: completeClassicGroupJoin
+   */
   #completeJoin(group: ClassicGroup): void {
     group.joinTimer.stop()
     for (const member of [...group.members.values()]) {
@@ -316,7 +354,10 @@ export class GroupMembership {
     group.syncTimer.start(group.rebalanceTimeoutMs, () => this.#expireSync(group, generation))
   }
 
-  /** Until that succeeds, the members in its last record count for the limits. */
+  /**
+   * Writes the record of a group that has become Empty, and retries after a failure. Until the
+   * write succeeds, the members in the group's previous record count against the broker's limits.
+   */
   #writeEmpty(group: ClassicGroup): void {
     if (group.state !== 'Empty') return
     this.#write(group, new Map())
@@ -324,7 +365,10 @@ export class GroupMembership {
       group.joinTimer.start(WRITE_AGAIN_MS, () => this.#writeEmpty(group))
   }
 
-  /** Starts the sessions of members, those of a large group some at a time. Who has gone or was heard of meanwhile is left out. */
+  /**
+   * Starts the sessions of members, in chunks if the group is large. It skips members that have
+   * left or whose session has been started meanwhile. The array is emptied.
+   */
   #startSessions(group: ClassicGroup, members: GroupMember[]): void {
     for (const member of members.splice(0, SESSIONS_AT_ONCE)) {
       const isThere = group.members.get(member.memberId) === member
@@ -349,7 +393,8 @@ export class GroupMembership {
         answer(refusedSync('REBALANCE_IN_PROGRESS'))
         break
       case 'CompletingRebalance':
-        // As with a repeated join.
+        // A sync may be repeated, for example after a lost connection. Only the newer request gets
+        // the assignment.
         member.answerSync(refusedSync('REBALANCE_IN_PROGRESS'))
         member.awaitingSync = answer
         group.pendingSync.delete(memberId)
@@ -393,7 +438,10 @@ export class GroupMembership {
     group.transitionTo('Stable')
   }
 
-  /** The generation failed: members that wait for their assignment are answered with the error. */
+  /**
+   * Abandons the generation: clears all assignments, and answers the members that wait for theirs
+   * with the error.
+   */
   #propagate(group: ClassicGroup, error: ErrorName): void {
     for (const member of group.members.values()) {
       group.assign(member, NO_ASSIGNMENT)
@@ -451,7 +499,6 @@ export class GroupMembership {
     return 'NONE'
   }
 
-  /** Restarts the session timeout of a member. */
   restartSession(group: ClassicGroup, member: GroupMember): void {
     this.#startSession(group, member, member.sessionTimeoutMs)
   }
@@ -472,13 +519,19 @@ export class GroupMembership {
     }
   }
 
-  /** Takes back an id with which nobody has joined. */
+  /**
+   * Revokes a member id that was handed out with MEMBER_ID_REQUIRED and has not been used to join.
+   */
   expirePending(group: ClassicGroup, memberId: string): void {
     group.removePending(memberId)
     this.#completeJoinOfTheRest(group)
   }
 
-  /** A member that delayed the join phase was removed. Kafka: removeMemberAndUpdateClassicGroup, removePendingMember… */
+  /**
+   * Completes the join phase if it was only waiting for a member that has just been removed.
+   *
+   * Kafka: removeMemberAndUpdateClassicGroup, removePendingMember…
+   */
   #completeJoinOfTheRest(group: ClassicGroup): void {
     if (group.state === 'PreparingRebalance' && group.hasAllMembersJoined) this.#completeJoin(group)
   }
@@ -490,7 +543,10 @@ export class GroupMembership {
     this.#removeUnsynced(group)
   }
 
-  /** Those of a large group go some at a time. A rebalance that begins meanwhile takes care of the rest. */
+  /**
+   * Removes the members that have not synced, in chunks if the group is large, and then starts a
+   * rebalance. A rebalance that begins between two chunks takes care of the rest.
+   */
   #removeUnsynced(group: ClassicGroup): void {
     let left = SESSIONS_AT_ONCE
     for (const memberId of group.pendingSync) {
@@ -500,7 +556,10 @@ export class GroupMembership {
     this.#prepareRebalance(group)
   }
 
-  /** All members join again. @returns false if the group has none, or is rebalancing already */
+  /**
+   * Makes all members join again.
+   * @returns false if the group has no members, or is already preparing a rebalance
+   */
   rebalance(group: ClassicGroup): boolean {
     const { state } = group
     if (state !== 'Stable' && state !== 'CompletingRebalance') return false
@@ -508,7 +567,10 @@ export class GroupMembership {
     return true
   }
 
-  /** Takes over a group that was a consumer group. @param rebalance whether its members join again */
+  /**
+   * Starts the sessions of a group that has been converted from a consumer group.
+   * @param rebalance whether its members must join again
+   */
   takeOver(group: ClassicGroup, rebalance: boolean): void {
     for (const member of group.members.values()) this.restartSession(group, member)
     if (rebalance) this.#prepareRebalance(group)
@@ -525,7 +587,8 @@ export class GroupMembership {
 }
 
 function joined(group: ClassicGroup, memberId: string): JoinAnswer {
-  // Without a spread, which takes several times as long: it is made for each member in one step.
+  // This object is built without a spread, which would take several times as long. One is made for
+  // every member without a pause.
   const { generation, protocolType, protocolName, leader } = group
   return {
     error: 'NONE',

@@ -1,23 +1,37 @@
+/**
+ * Decides whether a client may commit or fetch a group's offsets, from its member id and its
+ * generation or member epoch. Each check returns the error for the client, or undefined if the
+ * request is allowed.
+ */
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
 import type { Group } from './table.ts'
 
-/** Who commits offsets. */
+/** The identity of a client that commits offsets. */
 export interface Committer {
   readonly groupId: string
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** Generation or member epoch; −1 from who is in no group: tools, and consumers that assign themselves. */
+  /**
+   * The generation or member epoch. It is −1 for a client that is not a member, such as a tool or a
+   * consumer that assigns its own partitions.
+   */
   readonly generation: number
 }
 
-/** First version with which members of consumer groups commit. */
+/** The first version of OffsetCommit that members of the consumer protocol may use. */
 const MEMBER_EPOCH_VERSION = 9
-/** First version of a commit in a transaction whose producers know member epochs, not generations only. */
+/**
+ * The first version of TxnOffsetCommit whose producers understand member epochs as well as
+ * generations.
+ */
 const TXN_MEMBER_EPOCH_VERSION = 6
 
-/** Who may commit to a group: its members in their generation or epoch, and anybody while it is Empty. */
+/**
+ * Checks an OffsetCommit request. Members may commit in their current generation or epoch, and any
+ * client may commit while the group is Empty.
+ */
 export function checkCommit(
   group: Group,
   committer: Committer,
@@ -34,7 +48,8 @@ export function checkCommit(
 }
 
 /**
- * Producers that name neither member nor generation commit to any group.
+ * Checks a TxnOffsetCommit request. A producer that names neither a member nor a generation may
+ * commit to any group.
  *
  * Kafka: validateOffsetCommit with isTransactional
  */
@@ -67,8 +82,10 @@ function checkGeneration(
 }
 
 /**
+ * Checks a commit to a consumer group.
+ *
  * Kafka: modern/consumer/ConsumerGroup.java, validateOffsetCommit
- * @param apiVersion undefined if any will do
+ * @param apiVersion the version of the OffsetCommit request, or undefined to accept any version
  */
 function checkMember(
   group: ConsumerGroup,
@@ -82,8 +99,9 @@ function checkMember(
 }
 
 /**
- * Who may read a group's offsets: anybody, but a member that names itself in its epoch only. An epoch without a member
- * fails in Kafka, up to 4.4.
+ * Checks an OffsetFetch request. Any client may fetch, but one that names a member of a consumer
+ * group must give that member's current epoch. An epoch without a member id fails, as it does in
+ * Kafka up to 4.4.
  *
  * Kafka: modern/consumer/ConsumerGroup.java, validateOffsetFetch
  */

@@ -1,19 +1,24 @@
+/**
+ * Deletes committed offsets by writing tombstones, and expires offsets after
+ * `offsets.retention.minutes`. The functions are generators that yield between steps, so other
+ * requests may change a group at each `yield`.
+ */
 import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
 import type { Group, GroupTable } from './table.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
 import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
-/** Offsets that are looked at, or taken away, in one step. */
+/** The number of offsets that are examined or deleted in one step. */
 export const OFFSETS_AT_ONCE = 1000
 const BATCH_BYTES = 262_144
 
 /**
  * Deletes offsets whose groups belong to one partition of `__consumer_offsets`, as far as their
  * tombstones can be written.
- * @param isDoomed asked in the step that writes, because an offset may be committed again between
- *   steps
- * @returns false if the partition has rejected some
+ * @param shouldDelete is called for each key in the step that writes, because an offset may be
+ * committed again between steps
+ * @returns false if the partition rejected a batch of tombstones
  */
 export function writeOffsetTombstones(
   table: GroupTable,
@@ -42,12 +47,12 @@ export function* expireOffsets(
   for (const group of table.all()) {
     yield
     const { groupId } = group
-    // A share or streams group only looks empty here.
+    // A share or streams group appears as an empty classic group here, but may be in use.
     if (table.others.has(groupId)) continue
     yield* offsets.settleInSteps(groupId)
     yield* expireOf(table, retentionMs, group)
     yield* offsets.settleInSteps(groupId)
-    // It may be gone since the first step.
+    // The group may have been deleted or replaced since the first step.
     if (table.find(groupId) !== group || group.state !== 'Empty') continue
     if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
     runToCompletion(table.delete(groupId))
@@ -85,7 +90,12 @@ function* expireAmong(
   }
 }
 
-/** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */
+/**
+ * Whether an offset has expired. An offset never expires while the group subscribes to its topic or
+ * a transaction has a pending offset for it.
+ *
+ * Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets
+ */
 function hasExpired(
   table: GroupTable,
   retentionMs: number,

@@ -1,3 +1,8 @@
+/**
+ * Handles the requests that commit, fetch and delete a group's offsets. Long work runs as `Steps`
+ * (base/concurrency/steps.ts), between which other requests may change the group. An offset is
+ * pending while the transaction that committed it is open.
+ */
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { OFFSETS_AT_ONCE, subscriptionOf } from './offset-deletion.ts'
@@ -21,17 +26,26 @@ import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
 import { offsetRecord, offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
-/** Of a request for all offsets of a group. The others are read in later steps. */
+/**
+ * The number of offsets that a fetch of all offsets of a group reads without a pause, and so as a
+ * consistent snapshot. Any further offsets are read in later steps.
+ */
 const OFFSETS_OF_ONE_MOMENT = 10_000
 
-/** From this version on a commit to an unknown group answers GROUP_ID_NOT_FOUND. */
+/** The first version of OffsetCommit that gets GROUP_ID_NOT_FOUND for an unknown group. */
 const GROUP_NOT_FOUND_VERSION = 9
-/** The same of a commit in a transaction. */
+/** The first version of TxnOffsetCommit that gets GROUP_ID_NOT_FOUND for an unknown group. */
 const TXN_GROUP_NOT_FOUND_VERSION = 6
 
-/** Of `OffsetStore.overlaps`; so many are gone through in 20 ms. */
+/**
+ * The limit for `OffsetStore.overlaps`, which counts the pending offsets whose key is also pending
+ * in another transaction. Going through this many takes 20 ms.
+ */
 const MAX_OVERLAPS = 20_000
-/** Of a commit whose room keeps changing. */
+/**
+ * The number of times that a commit is encoded if the set of its offsets that fit the limits keeps
+ * changing.
+ */
 const MAX_ATTEMPTS = 3
 
 export interface OffsetToCommit {
@@ -44,17 +58,20 @@ export interface OffsetToCommit {
 }
 
 export interface CommitRequest extends Committer {
-  /** How long the offsets are to be kept, −1 for as long as the broker keeps them. */
+  /** How long the offsets are to be kept, or −1 for the broker's retention. */
   readonly retentionMs: bigint
   readonly apiVersion: number
   readonly offsets: readonly OffsetToCommit[]
 }
 
-/** Offsets that count when the producer's transaction is committed. */
+/** A commit of offsets that take effect when the producer's transaction is committed. */
 export interface TransactionalCommitRequest extends Committer {
   readonly producerId: bigint
   readonly producerEpoch: number
-  /** Of the verification that went before. */
+  /**
+   * The guard from the verification that the partition belongs to the transaction, which precedes
+   * the commit.
+   */
   readonly guard?: VerificationGuard | undefined
   readonly apiVersion: number
   readonly offsets: readonly OffsetToCommit[]
@@ -72,37 +89,52 @@ export interface FetchedOffset {
   readonly topic: string
   readonly partition: number
   readonly error: ErrorName
-  /** −1 if nothing is committed. */
+  /** The committed offset, or −1 if there is none. */
   readonly offset: bigint
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
-/** Asks for offsets of a group. */
+/** The part of an OffsetFetch request that concerns one group. */
 export interface OffsetQuery {
   readonly groupId: string
-  /** Of a member that names itself, else null and −1. */
+  /**
+   * The id of the member that asks. If the client names no member, this is null and `memberEpoch`
+   * is −1.
+   */
   readonly memberId: string | null
   readonly memberEpoch: number
-  /** Undefined for all that the group has. With an id, offsets of another topic of that name do not count. */
+  /**
+   * The partitions to look up, or undefined for all offsets of the group. If a topic id is given,
+   * the offsets of another topic with the same name are ignored.
+   */
   readonly wanted:
     | readonly { readonly topic: string; readonly partition: number; readonly topicId?: string }[]
     | undefined
-  /** Refuse an offset that an open transaction may change; the client asks again. */
+  /**
+   * Whether an offset that an open transaction may change is answered with UNSTABLE_OFFSET_COMMIT,
+   * so that the client asks again.
+   */
   readonly requireStable: boolean
 }
 
 export interface OffsetSettings {
-  /** Of metadata.version. */
+  /**
+   * Returns the feature level of `metadata.version`, which decides the version of the offset
+   * records.
+   */
   readonly level: () => number
+  /** The limit for the length of one offset's metadata string. */
   readonly metadataMaxChars: number
-  /** Of all offsets together. */
+  /** The limit for the total length of the metadata strings of all offsets. */
   readonly allMetadataMaxChars: number
+  /** The limit for the number of offsets of all groups together. */
   readonly maxOffsets: number
 }
 
 /**
- * Offsets of groups: commit, fetch, deletion and expiry.
+ * Commits, fetches and deletes the offsets of all groups. Expiry is in
+ * server/groups/offset-deletion.ts.
  *
  * Kafka: coordinator/group/OffsetMetadataManager.java
  */
@@ -112,7 +144,10 @@ export class GroupOffsets {
   readonly #onCommit: (group: ClassicGroup, memberId: string) => void
   readonly #deleted: DeletedTopics
 
-  /** @param options.onCommit the member was heard of */
+  /**
+   * @param options.onCommit is called when a member of a classic group commits, which counts as a
+   * heartbeat
+   */
   constructor(options: {
     readonly table: GroupTable
     readonly deleted: DeletedTopics
@@ -126,8 +161,9 @@ export class GroupOffsets {
   }
 
   /**
-   * Encodes in steps; decides and writes in the last one.
-   * @returns an error for the whole, else one for each of the offsets
+   * Commits offsets. The records are encoded in steps, and the last step validates and writes the
+   * commit.
+   * @returns one error for the whole request, or a result for each offset
    */
   *commit(request: CommitRequest): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, memberId, offsets, retentionMs } = request
@@ -148,9 +184,10 @@ export class GroupOffsets {
   }
 
   /**
-   * As {@link commit}, for a producer. Who names neither member nor generation commits to any group; members may commit
-   * while the group is rebalancing.
-   * @returns an error for the whole, else one for each of the offsets
+   * Commits offsets in a producer's transaction, in the same way as {@link commit}. A producer that
+   * names neither a member nor a generation may commit to any group, and members may commit while
+   * the group is rebalancing.
+   * @returns one error for the whole request, or a result for each offset
    */
   *commitInTransaction(
     request: TransactionalCommitRequest,
@@ -166,8 +203,10 @@ export class GroupOffsets {
   }
 
   /**
-   * The group that offsets are committed to: a new one if it is unknown and no generation is named. Otherwise the error,
-   * GROUP_ID_NOT_FOUND from `notFoundVersion` of the api on.
+   * Returns the group that offsets are committed to, or the error. An unknown group is created if
+   * the request names no generation.
+   * @param notFoundVersion the first version of the request that gets GROUP_ID_NOT_FOUND instead of
+   * ILLEGAL_GENERATION for an unknown group
    */
   #groupOf(
     { groupId, generation, apiVersion }: CommitRequest | TransactionalCommitRequest,
@@ -187,7 +226,7 @@ export class GroupOffsets {
 
   #timestamps(retentionMs: bigint): Pick<Commit, 'commitTimestamp' | 'expireTimestamp'> {
     const now = BigInt(this.#table.clock.now())
-    // It wraps in Kafka, too.
+    // The sum overflows as a signed 64-bit integer, as it does in Kafka.
     const expireTimestamp = retentionMs === -1n ? -1n : BigInt.asIntN(64, now + retentionMs)
     return { commitTimestamp: now, expireTimestamp }
   }
@@ -205,8 +244,10 @@ export class GroupOffsets {
   }
 
   /**
-   * Writes the offsets in one batch and takes them over. If there is no room for some, the others are encoded again.
-   * @param check gives the group, if the commit is allowed now
+   * Writes the offsets in one batch, and applies them to the store. If the limits leave no room for
+   * some offsets, the others are encoded again. A commit that cannot be made at present gets
+   * COORDINATOR_LOAD_IN_PROGRESS, so that the client retries.
+   * @param check returns the group if the commit is allowed at that moment, and otherwise the error
    */
   *#write(commit: Commit, check: () => Group | ErrorName): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, producer } = commit
@@ -240,7 +281,8 @@ export class GroupOffsets {
   ): ErrorName | undefined {
     const { log, offsets: store } = this.#table
     const { offsets, guard } = commit
-    // Each transaction would keep the copy of its request.
+    // Use the group's own id string. Otherwise each transaction would keep the copy from its
+    // request in memory.
     const { groupId } = group
     const appended = log.appendBatch(log.partitionFor(groupId), batch, guard)
     if (typeof appended === 'string') return appended
@@ -264,7 +306,10 @@ export class GroupOffsets {
     return length > 0 && store.overlaps + length > MAX_OVERLAPS
   }
 
-  /** @returns an error for each offset */
+  /**
+   * Checks each offset against the limits for metadata and for the number of offsets.
+   * @returns an error or NONE for each offset
+   */
   #admit(
     { groupId, offsets }: Commit,
     transaction: OffsetTransaction | undefined,
@@ -292,7 +337,10 @@ export class GroupOffsets {
     return errors
   }
 
-  /** @returns an error for the whole, else the offsets that are wanted, as they are in the first step, but see {@link OFFSETS_OF_ONE_MOMENT} */
+  /**
+   * Returns the requested offsets, or one error for the whole group. The offsets are read without a
+   * pause, unless all are requested and there are more than {@link OFFSETS_PER_SNAPSHOT}.
+   */
   *fetch({
     groupId,
     wanted,
@@ -306,7 +354,7 @@ export class GroupOffsets {
     if (error !== undefined) return error
     const isHidden = this.#deleted.hiddenFrom(groupId)
     const isKnown = group !== undefined
-    // In a mount no transaction ever ends.
+    // No transaction ever ends on a read-only broker, so the client would retry forever.
     const requireStable = wantsStable && !this.#table.log.isReadOnly
     const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
@@ -334,7 +382,10 @@ export class GroupOffsets {
     return all
   }
 
-  /** All offsets of a group, each as it is when its turn has come. None is there twice. */
+  /**
+   * Iterates over all offsets of a group. The caller may pause: each offset is read when its turn
+   * comes, and none is returned twice.
+   */
   *each(groupId: string): Generator<FetchedOffset, void, void> {
     if (this.#table.refusal(groupId) !== undefined) return
     if (this.#table.find(groupId) === undefined) return
@@ -348,8 +399,9 @@ export class GroupOffsets {
   }
 
   /**
-   * Writes in its last step; the group and its offsets must not change before that.
-   * @returns one error for the request, or one for each partition of it
+   * Deletes offsets of a group. The tombstones are written in the last step, and the caller must
+   * make sure that the group and its offsets have not changed before then.
+   * @returns one error for the whole request, or a result for each partition
    */
   *delete(
     groupId: string,
@@ -399,7 +451,10 @@ function valueOf(
   }
 }
 
-/** Both topics have ids, and they differ: the name was given to a new topic since. */
+/**
+ * Whether both topic ids are known and differ, which means that the name has been given to a new
+ * topic.
+ */
 function isOfAnother(topicId = ZERO_UUID, wanted = ZERO_UUID): boolean {
   return topicId !== ZERO_UUID && wanted !== ZERO_UUID && topicId !== wanted
 }
@@ -420,7 +475,10 @@ function fetched(
   }
 }
 
-/** Topics and partitions, none twice, although offsets are removed and committed again meanwhile. */
+/**
+ * Iterates over the topics and partitions of a group's offsets. It copies the keys, so none is
+ * returned twice even if offsets are removed and committed again meanwhile.
+ */
 function* lastingKeysOf(
   topics: ReadonlyMap<string, ReadonlyMap<number, unknown>>,
 ): Generator<[string, number], void, void> {

@@ -3,7 +3,12 @@ import { metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/rel
 import { readGroupRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 
-/** Kafka cannot load a partition that has tombstones in another order. Kafka: createGroupTombstoneRecords */
+/**
+ * The order in which a group's tombstones must be written. Kafka cannot load a partition that has
+ * them in another order.
+ *
+ * Kafka: createGroupTombstoneRecords
+ */
 const TOMBSTONE_ORDER: readonly GroupRecord['type'][] = [
   'ShareGroupCurrentMemberAssignment',
   'ShareGroupTargetAssignmentMember',
@@ -19,12 +24,19 @@ const TOMBSTONE_ORDER: readonly GroupRecord['type'][] = [
   'StreamsGroupTopology',
 ]
 
-/** Their tombstones are made in one step. Kafka allows a share group 1000 members, with three records each. */
+/**
+ * The maximum number of records of a group that can be removed, because their tombstones are built
+ * without a pause. Kafka allows a share group 1000 members, with three records each.
+ */
 const MAX_RECORDS = 4000
 
-/** The keys of the live records of share and streams groups, which only a Kafka writes. */
+/**
+ * Tracks the share and streams groups that a Kafka broker has left in `__consumer_offsets`. This
+ * broker does not implement those group types. It keeps only the keys of their live records, so
+ * that it can write the tombstones when such a group is deleted or replaced.
+ */
 export class OtherGroups {
-  /** By group; the bytes of each key as Latin-1. */
+  /** The encoded record keys of each group, as Latin-1 strings, by group id. */
   readonly #keys = new Map<string, Set<string>>()
 
   has(groupId: string): boolean {
@@ -36,7 +48,11 @@ export class OtherGroups {
     return key !== undefined && tombstoneOf(key).type.startsWith('Share')
   }
 
-  /** Not if it is too large, or has records in `__share_group_state`, which only a Kafka can remove. True without such a group. */
+  /**
+   * Whether this broker can delete the group's records. It cannot if there are too many, or if the
+   * group has state in `__share_group_state`, which only Kafka can remove. An id that is not
+   * tracked here is removable.
+   */
   isRemovable(groupId: string): boolean {
     const keys = this.#keys.get(groupId)
     if (keys === undefined) return true
@@ -44,7 +60,12 @@ export class OtherGroups {
     return keys.size <= MAX_RECORDS && !keys.has(state)
   }
 
-  /** Whether a join may take the name and the offsets. Before 4.2 Kafka could not load that after compaction. True without such a group. */
+  /**
+   * Whether a join may create a classic or consumer group with this id, which inherits the offsets.
+   * That is allowed for an id that is not tracked here, and for a removable streams group from
+   * `metadata.version` 4.2 on. Before 4.2, Kafka could not load such a replacement after
+   * compaction.
+   */
   givesWay(groupId: string, { features }: MetadataImage): boolean {
     if (!this.has(groupId)) return true
     return (
@@ -54,7 +75,10 @@ export class OtherGroups {
     )
   }
 
-  /** @returns whether the record took the last one of its group away */
+  /**
+   * Applies a record or tombstone of a share or streams group.
+   * @returns whether it removed the group's last live record
+   */
   replay(record: Extract<GroupRecord, { key: { groupId: string } }>): boolean {
     const { groupId } = record.key
     const keys = this.#keys.get(groupId) ?? new Set<string>()
@@ -67,12 +91,12 @@ export class OtherGroups {
     this.#keys.delete(groupId)
   }
 
-  /** What takes the group's records away. */
+  /** Returns the tombstones that delete the group's records, in the order that Kafka requires. */
   tombstonesOf(groupId: string): GroupRecord[] {
     const keys = this.#keys.get(groupId)
     if (keys === undefined) return []
     const tombstones = Array.from(keys, tombstoneOf)
-    // Kafka needs this one, even if the group has never had a target.
+    // Kafka needs this tombstone even if the group has never had a target assignment.
     const type = this.isShareGroup(groupId)
       ? 'ShareGroupTargetAssignmentMetadata'
       : 'StreamsGroupTargetAssignmentMetadata'

@@ -1,3 +1,6 @@
+/**
+ * Converts classic groups and committed offsets from and to their records in `__consumer_offsets`.
+ */
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { writeGroupRecord } from '../../protocol/coordinator-record.ts'
@@ -13,7 +16,11 @@ import { GroupMember } from './member.ts'
 import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
 import { GROUP_VERSION } from '../../internal-topics/groups/renewal.ts'
 
-/** The value of an offset record; type 0 has fewer fields. */
+/**
+ * Converts the value of an offset record. The fields that the legacy record (type 0) lacks get
+ * their defaults.
+ * @param recordOffset the offset of the record itself in `__consumer_offsets`
+ */
 export function committedOffset(
   value: OffsetCommitValue | LegacyOffsetCommitValue,
   recordOffset: bigint,
@@ -53,12 +60,12 @@ export function groupTombstone(group: string): GroupRecord {
   return { type: 'GroupMetadata', key: { group }, value: null }
 }
 
-/** What the members of a group have. */
+/** Returns the current assignments of a group's members. */
 export function assignmentsOf(group: ClassicGroup): GroupAssignments {
   return new Map(Array.from(group.members, ([id, { assignment }]) => [id, assignment]))
 }
 
-/** The group that a record belongs to. */
+/** Creates a classic group from the value of its GroupMetadata record. */
 export function loadGroup(groupId: string, value: GroupMetadataValue, clock: Clock): ClassicGroup {
   const { protocolType, protocol } = value
   const members = value.members.map((member) => {
@@ -68,7 +75,7 @@ export function loadGroup(groupId: string, value: GroupMetadataValue, clock: Clo
       {
         clock,
         protocolType,
-        // Of the protocols that a member had, the record keeps the chosen one.
+        // The record keeps only the selected protocol among those that the member supported.
         protocols: [{ name: protocol ?? '', metadata: lastingCopy(member.subscription) }],
         rebalanceTimeoutMs:
           member.rebalanceTimeout === -1 ? sessionTimeout : member.rebalanceTimeout,

@@ -1,3 +1,7 @@
+/**
+ * Applies the records of `__consumer_offsets` to the groups and offsets in memory. The coordinator
+ * does so when it loads a partition, and after it has written the records of a consumer group.
+ */
 import type { OffsetStore, OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { Clock } from '../scheduling/clock.ts'
@@ -7,7 +11,11 @@ import type { GroupEvent } from './log.ts'
 import type { OtherGroups } from './other-groups.ts'
 import { committedOffset, loadGroup } from './records.ts'
 
-/** The groups and offsets in memory, which records change. Kafka: GroupMetadataManager.replay, OffsetMetadataManager.replay */
+/**
+ * The state in memory that the records change.
+ *
+ * Kafka: GroupMetadataManager.replay, OffsetMetadataManager.replay
+ */
 export interface ReplayTarget {
   readonly offsets: OffsetStore
   readonly others: OtherGroups
@@ -21,7 +29,8 @@ export interface ReplayTarget {
 
 /**
  * Applies one event of a partition of `__consumer_offsets`.
- * @param found collects the ids of the groups that have members
+ * @param groupsWithMembers the ids of the groups that have members, which this function keeps up to
+ * date
  */
 export function replayEvent(
   state: ReplayTarget,
@@ -52,13 +61,16 @@ export function replayEvent(
   const committed = committedOffset(value, offset)
   if (producerId === undefined) state.offsets.commit(key, committed)
   else {
-    // Each transaction would keep the copy of its record.
+    // Use the group's own id string. Otherwise each transaction would keep the copy from its record
+    // in memory.
     const shared = { ...key, group: known?.groupId ?? key.group }
     state.offsets.commitInTransaction({ producerId, coordinatorPartition }, shared, committed)
   }
 }
 
-/** Applies a record other than an offset. @returns the id of its group */
+/**
+ * Applies a record that describes a group, and returns the group's id. An offset record is ignored.
+ */
 export function replayGroup(state: ReplayTarget, record: GroupRecord): string {
   switch (record.type) {
     case 'LegacyOffsetCommit':
@@ -100,6 +112,11 @@ function replayConsumerGroup(
   if (!group.replay(record)) state.remove(groupId)
 }
 
+/**
+ * Applies a record of a share or streams group. This broker does not implement those, and
+ * represents each by an empty classic group, which is removed with the last record unless it has
+ * offsets or has had members.
+ */
 function replayOther(
   state: ReplayTarget,
   record: Extract<GroupRecord, { key: { groupId: string } }>,

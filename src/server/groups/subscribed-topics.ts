@@ -1,27 +1,39 @@
+/**
+ * Reads the topic names from the subscriptions that consumers send as their JoinGroup metadata in
+ * the classic protocol. The bytes come from clients, so the work is bounded and the lengths are
+ * checked.
+ */
 import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../protocol/messages/consumer-protocol-subscription.ts'
 import { ProtocolReader } from '../../protocol/reader.ts'
 import { isLongName } from '../long-names.ts'
 
-/** Of the subscriptions of classic members, what is read in one step. */
+/** The maximum number of topic names that are read from subscriptions at once. */
 export const MAX_TOPICS = 25_000
+/** The number of bytes of topic names after which no further subscription is read. */
 const MAX_BYTES = 4 * 1024 * 1024
-/** After the version. */
+/** The byte position of the topic count in a subscription, which follows the int16 version. */
 const TOPIC_COUNT_POSITION = 2
 const LENGTH_BYTES = 4
 
-/** How many topics a subscription in the consumer protocol says that it has. */
+/** Returns the number of topics that a subscription claims to have, without validating it. */
 export function topicCountOf(subscription: Buffer): number {
   if (subscription.length < TOPIC_COUNT_POSITION + LENGTH_BYTES) return 0
   return Math.max(0, subscription.readInt32BE(TOPIC_COUNT_POSITION))
 }
 
 /**
- * Of subscriptions in the consumer protocol, whose version 0 is a prefix of all versions.
- * @returns undefined if one is malformed, or they say too much; those that equal the one before do not count
+ * Returns the union of the subscriptions' topics. Each is read as version 0, which is a prefix of
+ * all versions.
+ * @returns undefined if a subscription is malformed, or if they exceed `MAX_TOPICS` or `MAX_BYTES`
+ * together. A subscription with the same topics as the preceding one does not count towards those
+ * limits.
  */
 export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> | undefined {
   const topics = new Set<string>()
-  /** The topics of the one before: members mostly say the same. */
+  /**
+   * The bytes of the preceding subscription up to the end of its topics. Most members subscribe to
+   * the same topics.
+   */
   let known: Buffer | undefined
   let [topicsLeft, bytesLeft] = [MAX_TOPICS, MAX_BYTES]
   try {
@@ -33,7 +45,8 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
       reader.int16()
       const { topics: names, userData } = CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, 0)
       for (const name of names) if (!isLongName(name)) topics.add(name)
-      // Sticky assignors give each member user data of its own.
+      // The user data is left out of the comparison, because sticky assignors give each member its
+      // own.
       known = bytes.subarray(0, reader.consumed - LENGTH_BYTES - (userData?.length ?? 0))
       bytesLeft -= known.length
     }
@@ -44,8 +57,9 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
 }
 
 /**
- * Whether a count or length in a subscription's version 0 is impossible. Kafka 4.1 never writes such a member, and cannot load a
- * partition that has one. It does load a subscription that ends before a number.
+ * Whether a count or length in the version 0 fields of a subscription is impossible. Kafka 4.1
+ * never writes such a member, and cannot load a partition that has one. It does load a subscription
+ * that ends where a count or length should follow.
  *
  * Kafka: classic/ClassicGroup.java, computeSubscribedTopics
  */

@@ -23,26 +23,29 @@ import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
 
-/** Of the records of consumer groups. */
+/** The version with which the records of consumer groups are written. */
 const CONSUMER_VERSION = 0
 
-/** Groups that are forgotten at a time. */
+/** The number of unloaded groups that are removed from memory without a pause. */
 const GROUPS_PER_SLICE = 2000
 
-/** Loaded groups are resumed until they have so many members together. */
+/** The total number of members after which resuming loaded groups pauses. */
 const MEMBERS_PER_SLICE = 500
 
-/** After the disk has refused to give records. */
+/** The delay before a partition is loaded again after an I/O error. */
 const READ_AGAIN_MS = 5000
 
 /**
- * All groups and their offsets. A partition of `__consumer_offsets` is loaded when it is first used. A large one is
- * loaded in slices; requests are answered with COORDINATOR_LOAD_IN_PROGRESS meanwhile.
+ * Holds all groups and their offsets in memory, and writes their records. A partition of
+ * `__consumer_offsets` is loaded when it is first used. A large one is loaded in slices
+ * (server/coordinator/loader.ts), and its requests are answered with COORDINATOR_LOAD_IN_PROGRESS
+ * meanwhile. A loaded group that has members is then resumed, which starts its timers.
  *
- * Share and streams groups that a Kafka has left appear as Empty classic groups with their offsets. Their records are kept
- * until such a group is joined or deleted.
+ * Share and streams groups that a Kafka broker has left appear as Empty classic groups with their
+ * offsets. Their records are kept until such a group is joined or deleted.
  *
- * Kafka: coordinator/group/GroupCoordinatorShard.java (one a partition; here one for all)
+ * Kafka: coordinator/group/GroupCoordinatorShard.java. Kafka has a shard for each partition, and
+ * this table serves all partitions.
  */
 export class GroupTable {
   readonly log: GroupLog
@@ -51,14 +54,20 @@ export class GroupTable {
   readonly clock: Clock
   readonly usage: GroupUsage
   readonly #groups = new ChurnedMap<string, Group>()
-  /** Loaded groups for which `onLoaded` is still to be called. */
+  /** The loaded groups that have not been resumed yet, that is, passed to `onLoaded`. */
   readonly #unresumed = new Set<Group>()
-  /** While a partition loads, its state is the ids of its groups that have members. */
+  /**
+   * The loader of the partitions. While a partition loads, its state is the set of the ids of its
+   * groups that have members.
+   */
   readonly #loader: CoordinatorLoader<Set<string>>
   readonly #state: ReplayTarget
-  /** Partitions that are not served until they may be read again. */
+  /** The partitions whose load has failed. They are not served until it is retried. */
   readonly #unreadable = new Set<number>()
-  /** Of unloaded partitions, and not forgotten yet. No partition begins to be read before they are. */
+  /**
+   * The groups of unloaded partitions that are still in `#groups`, from which they are removed in
+   * slices. No partition starts to load until all of them are gone.
+   */
   #leftovers: Group[] = []
   readonly #onLoaded: (group: Group) => void
   readonly #onWaiting: () => void
@@ -69,7 +78,10 @@ export class GroupTable {
     options: GroupLimits & {
       readonly log: GroupLog
       readonly clock: Clock
-      /** Called for each loaded group that has members, at the latest when it is asked for. */
+      /**
+       * Called once for each loaded group that has members, at the latest when a request needs the
+       * group.
+       */
       readonly onLoaded: (group: Group) => void
       /** Called when there is work for {@link loadNext}. */
       readonly onWaiting: () => void
@@ -107,7 +119,7 @@ export class GroupTable {
     })
   }
 
-  /** No group is served any more. */
+  /** Makes {@link refusal} reject every later request. */
   close(): void {
     this.#isClosed = true
   }
@@ -116,7 +128,10 @@ export class GroupTable {
     return this.#isClosed
   }
 
-  /** Why nothing can be asked of the group here. */
+  /**
+   * Returns the error with which a request for the group must be refused, or undefined if it can be
+   * served. This starts loading the group's partition if necessary, and resumes the group.
+   */
   refusal(groupId: string): ErrorName | undefined {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(groupId)
@@ -134,7 +149,10 @@ export class GroupTable {
     return !this.#unreadable.has(partition) && this.log.serves(partition)
   }
 
-  /** Ask for a refusal first, which reads the group's partition. */
+  /**
+   * Returns the group, or undefined if it is not in memory. Call {@link refusal} first, which loads
+   * the group's partition.
+   */
   find(groupId: string): Group | undefined {
     const group = this.#groups.get(groupId)
     return group === undefined || this.#isLeftover(group) ? undefined : group
@@ -144,7 +162,10 @@ export class GroupTable {
     return this.#leftovers.length > 0 && !this.#loader.loads.has(idHash % this.log.partitionCount)
   }
 
-  /** What changes with a group, but not with its offsets. */
+  /**
+   * Returns values of which at least one changes whenever the group does, for `retryIfChanged`.
+   * They do not cover the group's offsets.
+   */
   stateOf(groupId: string): readonly unknown[] {
     const group = this.refusal(groupId) ?? this.find(groupId)
     if (typeof group !== 'object') return [group]
@@ -153,7 +174,10 @@ export class GroupTable {
       : [group, group.state, group.generation, group.revision]
   }
 
-  /** @returns undefined if there are too many groups already */
+  /**
+   * Creates an Empty classic group in memory, without writing a record. Returns undefined if the
+   * limits allow no new group with this id.
+   */
   create(groupId: string): ClassicGroup | undefined {
     if (!this.usage.hasRoom(groupId)) return undefined
     const group = new ClassicGroup(groupId, this.clock)
@@ -161,60 +185,87 @@ export class GroupTable {
     return group
   }
 
-  /** A group with its id is replaced, not deleted: see {@link ChurnedMap}. */
+  /**
+   * Adds a group. An existing entry with its id is overwritten instead of deleted, because repeated
+   * deletions slow a map down: see {@link ChurnedMap}.
+   */
   #add(group: Group): void {
     this.#release(group.groupId)
     this.#groups.set(group.groupId, group)
     this.usage.created(group)
   }
 
-  /** Every group; loads the partitions that are not loaded yet, however long that takes. */
+  /**
+   * Returns every group. It first loads the partitions that are not loaded yet, however long that
+   * takes.
+   */
   all(): Group[] {
     this.#loader.loadAll()
     return [...this.#groups.values()].filter((group) => !this.#isLeftover(group))
   }
 
-  /** Loads a slice of what is left, from several partitions if they are small. @returns whether all are loaded */
+  /**
+   * Loads one more slice, from several partitions if they are small.
+   * @returns whether all partitions are loaded
+   */
   loadSlice(): boolean {
     if (this.#loader.loadSlice()) return true
     this.#onWaiting()
     return false
   }
 
-  /** Those that are in memory. */
+  /** The groups that are in memory at present. */
   get loaded(): Iterable<Group> {
     return this.#groups.values()
   }
 
-  /** Settles ended transactions and reads on, first what clients have asked for. @returns false when all is done */
+  /**
+   * Does one slice of background work. In order of priority, it applies the offsets of ended
+   * transactions, removes unloaded groups, resumes loaded groups, or loads a partition. Partitions
+   * that clients have asked for are loaded first.
+   * @returns false if no work is left
+   */
   loadNext(): boolean {
     if (this.offsets.settleNext() || !this.#forgetLeftovers() || !this.#resumeSome()) return true
     return this.#loader.loadNext()
   }
 
-  /** Those that {@link unload} has something to forget of. Their topic may be gone, and its size with it. */
+  /**
+   * The partitions whose load has started or failed, which are those with state for {@link unload}
+   * to drop. They cannot be derived from the partition count, because the topic may have been
+   * deleted.
+   */
   get begunPartitions(): readonly number[] {
     return [...this.#loader.loads.keys(), ...this.#unreadable]
   }
 
-  /** Whether {@link loadNext} waits for another thread. */
+  /** Whether {@link loadNext} is waiting for another thread to decompress a batch. */
   get isUnpacking(): boolean {
     return [...this.#loader.loads.values()].some(({ reader }) => reader.isUnpacking)
   }
 
-  /** Undefined unless the partition is read to its end; another object each time that it is read. */
+  /**
+   * Returns a token for the partition's completed load, or undefined if it is not fully loaded.
+   * Each load has its own token, so a caller can detect a reload.
+   */
   finishedReading(partition: number): object | undefined {
     const loading = this.#loader.loads.get(partition)
     return loading?.status === 'loaded' ? loading : undefined
   }
 
-  /** Its tombstones have been written: forgets the group and what a share or streams group has left, not its offsets. */
+  /**
+   * Removes a group from memory after its tombstones have been written, including the record keys
+   * of a share or streams group. Its offsets stay.
+   */
   forget(groupId: string): void {
     this.others.forget(groupId)
     this.remove(groupId)
   }
 
-  /** Forgets what a partition holds. It is read again when one of its groups is asked for. @returns its groups */
+  /**
+   * Drops the state of a partition, which is loaded again when a request needs one of its groups.
+   * @returns the partition's groups
+   */
   unload(partition: number): readonly Group[] {
     this.#loader.unload(partition)
     this.#unreadable.delete(partition)
@@ -228,7 +279,10 @@ export class GroupTable {
     return groups
   }
 
-  /** Forgets some. @returns whether none is left */
+  /**
+   * Removes one slice of the unloaded groups and their offsets from memory, and returns whether
+   * none is left.
+   */
   #forgetLeftovers(): boolean {
     for (const group of this.#leftovers.splice(-GROUPS_PER_SLICE)) {
       if (this.#groups.get(group.groupId) !== group) continue
@@ -238,7 +292,10 @@ export class GroupTable {
     return this.#leftovers.length === 0
   }
 
-  /** Leaves {@link unload} nothing to go through, in steps. No partition may be served meanwhile. */
+  /**
+   * Removes all groups and their offsets from memory, one in each step, so that {@link unload} has
+   * nothing to go through afterwards. No partition may be served meanwhile.
+   */
   *forgetAll(onGone: (group: Group) => void): Steps<void> {
     for (const group of this.#groups.values()) {
       this.offsets.removeGroup(group.groupId)
@@ -248,7 +305,7 @@ export class GroupTable {
     }
   }
 
-  /** Forgets the group, not its offsets. */
+  /** Removes a group from memory, but keeps its offsets. */
   remove(groupId: string): void {
     this.#release(groupId)
     this.#groups.delete(groupId)
@@ -262,7 +319,10 @@ export class GroupTable {
     this.#unresumed.delete(group)
   }
 
-  /** Takes a group and its offsets away, in the last step. Neither may change before that. */
+  /**
+   * Deletes a group and its offsets. The tombstones are written in the last step, and the caller
+   * must make sure that neither has changed before then.
+   */
   *delete(groupId: string): Steps<ErrorName> {
     if (!this.others.isRemovable(groupId)) return 'POLICY_VIOLATION'
     yield* this.offsets.settleInSteps(groupId)
@@ -282,7 +342,7 @@ export class GroupTable {
     return 'NONE'
   }
 
-  /** What takes a group away and leaves its offsets. */
+  /** Returns the tombstones that delete a group but leave its offsets. */
   groupTombstonesOf(groupId: string): GroupRecord[] {
     const group = this.#groups.get(groupId)
     return group?.type === 'consumer'
@@ -290,14 +350,15 @@ export class GroupTable {
       : [...this.others.tombstonesOf(groupId), groupTombstone(groupId)]
   }
 
-  /** The batch that {@link write} makes of records. */
+  /** Encodes records as the batch that {@link write} appends, in steps. */
   encode(groupId: string, records: readonly GroupRecord[]): Steps<GroupBatch> {
     return this.log.build(this.log.partitionFor(groupId), records, encoded)
   }
 
   /**
-   * Writes records of a group in one batch and takes them over, as a start that reads them does.
-   * @throws GroupRefusal if they cannot be written; nothing has changed then
+   * Writes records of a group in one batch, and applies them in memory in the same way as a load
+   * does.
+   * @throws GroupRefusal if they cannot be written, in which case nothing has changed
    */
   write(
     groupId: string,
@@ -313,9 +374,9 @@ export class GroupTable {
   }
 
   /**
-   * Puts a classic group in the place of the one that had its name.
-   * @param before what takes that one away
-   * @throws GroupRefusal as {@link write}
+   * Writes a classic group's record, and puts the group in place of any that had its id.
+   * @param before the records to write first in the same batch, which delete the previous group
+   * @throws GroupRefusal if they cannot be written, in which case nothing has changed
    */
   replace(group: ClassicGroup, before: readonly GroupRecord[]): void {
     const { groupId } = group
@@ -328,7 +389,10 @@ export class GroupTable {
     this.usage.add(group)
   }
 
-  /** @param found the ids of the partition's groups that have members */
+  /**
+   * Counts the members of a partition that has finished loading, and starts resuming their groups.
+   * @param groupsWithMembers the ids of the partition's groups that have members
+   */
   #loaded(found: Set<string>): void {
     for (const groupId of found) {
       const group = this.#groups.get(groupId)
@@ -340,7 +404,7 @@ export class GroupTable {
     found.clear()
   }
 
-  /** @returns whether none is left */
+  /** Resumes one slice of the loaded groups, and returns whether none is left. */
   #resumeSome(): boolean {
     let left = MEMBERS_PER_SLICE
     for (const group of this.#unresumed) {
@@ -356,7 +420,10 @@ export class GroupTable {
     if (!this.#isLeftover(group)) this.#onLoaded(group)
   }
 
-  /** A partition that was not read to its end is not served: its consumers would get old offsets or none, and repeat or skip records. */
+  /**
+   * Handles an error during a load. A partition that was not read to its end is not served, because
+   * its consumers would get old offsets or none, and repeat or skip records.
+   */
   #loadFailed(partition: number, error: unknown): 'loaded' | 'failed' {
     this.#onFailure(error)
     const isDamaged = !isTransientFailure(error)
@@ -374,7 +441,10 @@ export class GroupTable {
     return 'failed'
   }
 
-  /** A partition that is not loaded to its end reads the marker when it gets there. */
+  /**
+   * Applies a transaction marker that has just been appended. A partition that is not fully loaded
+   * ignores the call, because its load will read the marker.
+   */
   transactionEnded(partition: number, producerId: bigint, outcome: 'COMMIT' | 'ABORT'): void {
     if (this.finishedReading(partition) === undefined) return
     this.#endTransaction({ producerId, coordinatorPartition: partition }, outcome)

@@ -5,18 +5,22 @@ import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 
 type Group = ClassicGroup | ConsumerGroup
 
-/** The limit for the ids of all groups together. */
+/** The limit for the total length of the ids of all groups. */
 const MAX_ID_CHARS = 33_554_432
 
+/** The hint for the operator in a warning that a limit on groups or offsets has been reached. */
 export const MAKE_ROOM = 'delete some groups, or lower offsets.retention.minutes'
 
 export interface GroupLimits {
   readonly maxGroups: number
   /** The limit for the members of all groups together. */
   readonly maxMembers: number
-  /** Takes back a member id with which nobody has joined. */
+  /**
+   * Revokes a pending member id: an id that was handed out with MEMBER_ID_REQUIRED and has not been
+   * used to join.
+   */
   readonly expirePending: (group: ClassicGroup, memberId: string) => void
-  /** Told of limits that clients have reached. */
+  /** Receives the warning when clients first reach a limit. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -25,20 +29,27 @@ export interface GroupLimits {
  *
  * A classic group is not written when it shrinks, so a restart would load it at its earlier size.
  * It therefore counts with the larger of its present size and that of its last record, and only
- * that group can use the difference.
+ * that group can use the difference. The members that a group counts for in this way are its slots.
  */
 export class GroupUsage {
-  /** What each has added to the sums. Most groups only keep offsets, and are not here. */
+  /**
+   * The amounts that each group has added to `#slots` and `#bytes`. Most groups only keep offsets,
+   * and have no entry.
+   */
   readonly #shares = new ChurnedMap<Group, { readonly places: number; readonly bytes: number }>()
-  /** Since the sums were last asked for: a join must not look at each group. */
+  /**
+   * The groups that have changed since the totals were last read. Only these are counted again, so
+   * that a join need not look at every group.
+   */
   readonly #changed = new Set<Group>()
-  /** Those that would count for less without one of their unused ids. */
+  /** The groups in which revoking a pending member id would free a slot. */
   readonly #withPending = new Set<ClassicGroup>()
   readonly #onChange = (group: Group): void => void this.#changed.add(group)
   #places = 0
   #bytes = 0
   #groupCount = 0
   #idChars = 0
+  /** The messages of the limits that the operator has already been warned of. */
   readonly #metLimits = new Set<string>()
   readonly #options: GroupLimits
 
@@ -86,9 +97,9 @@ export class GroupUsage {
   }
 
   /**
-   * Whether there is room for one more member in a group. Member ids that were handed out and never
-   * used must not keep other groups out, so the group with the most loses its oldest, whose client
-   * would ask again. If there is no room, the operator is warned.
+   * Returns whether there is room for one more member in a group. Pending member ids must not keep
+   * other groups out, so at the limit the group that has the most loses its oldest, whose client
+   * would ask for a new one. If there is no room, the operator is warned.
    */
   makeRoomForMember(groupId: string, group: Group | undefined): boolean {
     if (hasSparePlace(group)) return true
@@ -106,12 +117,13 @@ export class GroupUsage {
     return false
   }
 
-  /** Counts the group's members from now on. */
+  /** Starts counting the group's members and their bytes, and follows their changes. */
   add(group: Group): void {
     group.onChange = this.#onChange
     this.#changed.add(group)
   }
 
+  /** Stops counting the group's members and their bytes. */
   delete(group: Group): void {
     if (group.onChange === undefined) return
     group.onChange = undefined
@@ -149,7 +161,10 @@ export class GroupUsage {
     return this.#bytes
   }
 
-  /** The group with the most unused ids, among those that would count for less without one. */
+  /**
+   * Returns the group with the most pending member ids, among the groups in which revoking one
+   * would free a slot.
+   */
   #findMostPending(): ClassicGroup | undefined {
     let most: ClassicGroup | undefined
     this.#countChanged()
@@ -173,7 +188,10 @@ function placesOf(group: Group): number {
   return Math.max(memberCount(group), group.type === 'classic' ? group.recordedMemberCount : 0)
 }
 
-/** Those that have an id and have not joined with it yet count, too. */
+/**
+ * Returns the number of a group's members, including pending ones, which have an id but have not
+ * joined with it yet.
+ */
 function memberCount(group: Group): number {
   return group.members.size + (group.type === 'classic' ? group.pendingCount : 0)
 }

@@ -1,3 +1,8 @@
+/**
+ * Identifies the member of a consumer group (KIP-848) that a heartbeat or a classic join comes
+ * from. It creates new members, checks member epochs, and lets a returning static member replace
+ * its predecessor.
+ */
 import type { Assignment } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { ConsumerGroup } from './group.ts'
@@ -13,28 +18,33 @@ import {
   targetRecord,
 } from './records.ts'
 
-/** Who asks for something. */
+/** The identity that a request claims for its member. */
 export interface Claim {
   readonly memberId: string
-  /** Undefined for a member of the classic protocol, whose generation is checked elsewhere. */
+  /**
+   * The member epoch in the request. It is undefined for a member of the classic protocol, whose
+   * generation is checked elsewhere.
+   */
   readonly epoch: number | undefined
   readonly instanceId: string | null
+  /** The partitions that the member reports as its own. */
   readonly owned: Goal['owned']
   readonly isJoining: boolean
 }
 
 export interface Admitted {
-  /** As it was before this request, or a new one. */
+  /** The member as it was before this request, or a new member. */
   readonly member: ConsumerMember
-  /** The id of the static member whose place it takes. */
+  /** The member id of the static member that is replaced, if any. */
   readonly replaced?: string
 }
 
 /**
- * Finds the member that a request is from, or lets it in.
+ * Finds the member that a request is from, or creates it if the request is a join. The group itself
+ * is not changed.
  *
  * Kafka: GroupMetadataManager.java, getOrMaybeSubscribe…ConsumerGroupMember
- * @param records gets what it takes to replace a static member
+ * @param records receives the records that replace a static member
  * @throws GroupRefusal
  */
 export function admit(group: ConsumerGroup, claim: Claim, records: GroupRecord[]): Admitted {
@@ -77,7 +87,8 @@ function admitStatic(
     targetRecord(groupId, memberId, target),
     progressRecord(groupId, member),
   )
-  // Another member may have the new id. It is overwritten, and nobody else would take its expression away.
+  // Another member may already have the new id, and is then overwritten. If it is the last
+  // subscriber of its regular expression, nothing else would delete that expression's record.
   const lost = memberId === holder.memberId ? undefined : patternOf(group.members.get(memberId))
   if (lost !== undefined && group.subscribersOf(lost) === 1 + Number(patternOf(holder) === lost)) {
     records.push(patternTombstone(groupId, lost))
@@ -85,7 +96,10 @@ function admitStatic(
   return { member, replaced: holder.memberId }
 }
 
-/** The static member with an instance id, if the request comes from it. @throws GroupRefusal */
+/**
+ * Returns the static member with an instance id.
+ * @throws GroupRefusal if there is none, or if its member id is not `memberId`
+ */
 export function staticMemberOf(
   group: ConsumerGroup,
   instanceId: string,

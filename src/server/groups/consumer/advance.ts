@@ -1,3 +1,7 @@
+/**
+ * The part of the consumer protocol (KIP-848) that a heartbeat and a classic member's join share:
+ * updating the group epoch and the target assignment, and reconciling the member with its target.
+ */
 import { type Assignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
@@ -10,26 +14,31 @@ import { epochRecord, partitionMetadataTombstone, progressRecord } from './recor
 import { membershipWith, metadataHashInSteps, type Membership } from './subscriptions.ts'
 import { computeTargets } from './target.ts'
 
-/** What a member has said, and what follows from it for the group. */
+/** A member's request, as the input of {@link advance}. */
 export interface Advance {
   readonly group: ConsumerGroup
   readonly admitted: Admitted
-  /** The member after this heartbeat. */
+  /** The member with the fields of this request applied. */
   readonly updated: ConsumerMember
-  /** Its subscription asks for new targets. */
+  /**
+   * Whether the member's subscription has changed, so that the group needs a new target assignment.
+   */
   readonly isChanged: boolean
+  /** The partitions that the member reports as its own. */
   readonly owned: Goal['owned']
   readonly image: MetadataImage
+  /** The assignor to use if no member prefers one. */
   readonly fallbackAssignor: string
 }
 
 /**
- * Raises the group's epoch if subscriptions or subscribed topics have changed, computes new targets for a raised epoch,
- * and takes the member nearer to its own.
+ * Raises the group epoch if the subscriptions or the metadata of the subscribed topics have
+ * changed, computes a new target assignment for a raised epoch, and moves the member towards its
+ * target. The group changes only when the caller writes the records.
  *
  * Kafka: GroupMetadataManager.java, consumerGroupHeartbeat and classicGroupJoinToConsumerGroup
- * @param records gets what makes it so
- * @returns the member as it will be
+ * @param records receives the records that describe these changes
+ * @returns the member as it will be after the records are written
  */
 export function* advance(change: Advance, records: GroupRecord[]): Steps<ConsumerMember> {
   const { group, admitted, updated, image } = change

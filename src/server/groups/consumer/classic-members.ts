@@ -24,18 +24,20 @@ import type { ConsumerMembership } from './membership.ts'
 import { memberRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
 
-/** Protocols of members that are looked at in one step. */
+/** The number of members' protocols that are compared between two pauses. */
 const PROTOCOLS_AT_ONCE = 2000
 
-/** Who a request of the classic protocol is from. */
+/** The ids by which a request of the classic protocol names its member. */
 interface Identity {
   readonly memberId: string
   readonly groupInstanceId: string | null
 }
 
 /**
- * Members of consumer groups that still speak the classic protocol. To them each step towards their target is a rebalance of
- * their own, in which nobody waits for others: the member epoch is their generation, and the broker assigns.
+ * Serves the members of consumer groups (KIP-848) that still use the classic protocol. Such a
+ * member sees each move towards its target assignment as a rebalance of its own, in which it waits
+ * for no other member. Its member epoch serves as its generation, and the broker computes the
+ * assignment.
  *
  * Kafka: coordinator/group/GroupMetadataManager.java (classicGroup…ToConsumerGroup methods)
  */
@@ -46,7 +48,10 @@ export class ClassicMembers {
     this.#membership = membership
   }
 
-  /** Writes in its last step. @throws GroupRefusal */
+  /**
+   * Handles a JoinGroup request. The records are written in the last step.
+   * @throws GroupRefusal
+   */
   *join(group: ConsumerGroup, request: JoinRequest): Steps<JoinAnswer> {
     const { table, settings, maxProtocolBytes } = this.#membership.options
     const image = this.#membership.options.image()
@@ -100,7 +105,7 @@ export class ClassicMembers {
       records,
     )
     const batch = yield* table.encode(group.groupId, records)
-    // Other groups may have taken the room meanwhile.
+    // Check the limits again, because other groups may have grown during the pauses.
     this.#membership.checkSize(group, memberId)
     if (table.usage.protocolBytes + sizeOfProtocols(protocols) > maxProtocolBytes) {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'The members of all groups say too much.')
@@ -184,7 +189,10 @@ export class ClassicMembers {
     return { error: 'NONE', members }
   }
 
-  /** The member was asked to join again. */
+  /**
+   * Starts the rebalance timeout of a member that has been told to join again, unless it is already
+   * running. The member is removed if it does not join in time.
+   */
   #limitJoin(group: ConsumerGroup, { memberId, rebalanceTimeoutMs }: ConsumerMember): void {
     const { join } = this.#membership.timersOf(group, memberId)
     if (join.isRunning) return
@@ -192,7 +200,7 @@ export class ClassicMembers {
   }
 }
 
-/** All classic members have one of its protocols. */
+/** Whether the request has a protocol that all classic members of the group support. */
 function* supports(group: ConsumerGroup, { protocolType, protocols }: JoinRequest): Steps<boolean> {
   if (protocolType !== CONSUMER_PROTOCOL_TYPE) return false
   let common = new Set(protocols.map(({ name }) => name))
@@ -209,7 +217,10 @@ function* supports(group: ConsumerGroup, { protocolType, protocols }: JoinReques
   return common.size > 0
 }
 
-/** @throws GroupRefusal */
+/**
+ * Returns the classic member that a request is from.
+ * @throws GroupRefusal if the member is unknown or fenced, or if `generation` is not its epoch
+ */
 function classicMember(
   group: ConsumerGroup,
   { memberId, groupInstanceId }: Identity,
@@ -229,7 +240,10 @@ function classicMember(
   return member
 }
 
-/** An administrator removes a static member by its instance id only. */
+/**
+ * Returns the member that a LeaveGroup request names, or the error. An administrator names a static
+ * member by its instance id only.
+ */
 function findLeaving(
   group: ConsumerGroup,
   { memberId, groupInstanceId }: Identity,
@@ -240,7 +254,10 @@ function findLeaving(
   return memberId === '' || memberId === member.memberId ? member : 'FENCED_INSTANCE_ID'
 }
 
-/** Each heartbeat asks, and a member may have 100,000 partitions. */
+/**
+ * A cache of {@link hasUnreleasedPartitions}, valid for one revision of the group. Each heartbeat
+ * needs the result, and a member may have 100,000 partitions.
+ */
 const WAITING = new WeakMap<
   ConsumerMember,
   { readonly revision: number; readonly waits: boolean }
@@ -254,7 +271,7 @@ function isWaiting(group: ConsumerGroup, member: ConsumerMember): boolean {
   return known.waits
 }
 
-/** Some partition of its target is still with another member. */
+/** Whether another member still owns a partition of this member's target assignment. */
 function wantsHeld(group: ConsumerGroup, { memberId, assigned }: ConsumerMember): boolean {
   return [...(group.target(memberId) ?? [])].some(([topicId, partitions]) => {
     const own = new Set(assigned.get(topicId))
@@ -262,7 +279,10 @@ function wantsHeld(group: ConsumerGroup, { memberId, assigned }: ConsumerMember)
   })
 }
 
-/** @throws GroupRefusal */
+/**
+ * Decodes the subscription in a member's JoinGroup metadata.
+ * @throws GroupRefusal if it cannot be read
+ */
 function subscriptionIn(metadata: Buffer): ReturnType<typeof readSubscription> {
   try {
     return readSubscription(metadata)
