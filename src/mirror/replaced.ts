@@ -1,3 +1,9 @@
+/**
+ * Moves a mirror's copy of a topic into a log directory of its own, inside the mirror, when the
+ * cluster's records cannot be appended to that copy. That happens if the topic was deleted and
+ * created again, if a restore has written its records back to the cluster (a refill), or if the
+ * copy has missed tombstones.
+ */
 import { basename, dirname, join } from 'node:path'
 import type { ClusterTopic } from '../client/catalog.ts'
 import type { Cluster } from '../client/cluster.ts'
@@ -34,15 +40,21 @@ interface EarlierCopiesOptions {
   readonly onNote: (text: string) => void
 }
 
-/** Whether the cluster is known to have deleted the restored records of a partition already. */
+/**
+ * Returns whether the cluster is known to have deleted the restored records of a partition already.
+ */
 type IsDeleted = (topic: string, refilled: RefilledPartition) => boolean
 
-/** Sets aside what a mirror has of a topic, when the records in the cluster no longer continue it. */
+/**
+ * Retires the copies of topics, so that the mirror can copy those topics afresh and still keeps the
+ * earlier records.
+ */
 export class EarlierCopies {
   readonly #options: EarlierCopiesOptions
   /**
-   * By a partition's name, where restored records end that follow the copy, and that the cluster has deleted again. The copy has
-   * them at their earlier offsets, so it misses nothing there.
+   * The end offset of restored records that follow the copy and that the cluster has deleted again,
+   * by partition name. The copy has these records at their earlier offsets, so skipping them leaves
+   * no gap.
    */
   readonly restoredEnds = new Map<string, bigint>()
 
@@ -50,7 +62,7 @@ export class EarlierCopies {
     this.#options = options
   }
 
-  /** Makes way for the topics that have taken the names of mirrored ones. */
+  /** Retires the copies of the topics whose names belong to new topics in the cluster. */
   setAsideReplaced(topics: readonly ClusterTopic[]): void {
     const { folder, commits, completeness, onNote } = this.#options
     const replaced = new Set<string>()
@@ -65,10 +77,15 @@ export class EarlierCopies {
       )
     }
     commits?.forget(({ topic }) => replaced.has(topic))
-    // A run that was killed here has left the offsets of its topics.
+    // A run that was killed here may have left committed offsets of topics that it had already
+    // removed.
     commits?.stored.removeDurably(({ topic }) => !folder.image.topics.has(topic))
   }
 
+  /**
+   * Asks the cluster for the log start offsets of the refilled partitions, to find out whether it
+   * still has the restored records.
+   */
   async findDeleted(
     cluster: Cluster,
     topics: readonly ClusterTopic[],
@@ -88,7 +105,10 @@ export class EarlierCopies {
     }
   }
 
-  /** Lets the partitions that a restore has filled again begin with the restored records, so that none is there twice. */
+  /**
+   * Retires the copy of a topic that a restore has refilled. Its refilled partitions then begin
+   * with the restored records, so that no record is in the copy twice.
+   */
   setAsideRefilled({ targetName: name, topicId, refilled }: HeldTopic, isDeleted: IsDeleted): void {
     const { folder, commits, completeness, onNote } = this.#options
     const topic = folder.image.topics.get(name)
@@ -116,7 +136,10 @@ export class EarlierCopies {
     )
   }
 
-  /** Empties the copy of a topic that has missed tombstones. Its offsets stay valid, and so the committed ones stay. */
+  /**
+   * Retires and empties the copy of a topic that has missed tombstones. The topic's offsets stay
+   * valid, so the committed offsets are kept.
+   */
   setAsideStale(topic: TopicImage): void {
     const { folder, completeness, onNote } = this.#options
     const { name, partitions } = topic
@@ -132,8 +155,9 @@ export class EarlierCopies {
   }
 
   /**
-   * Copies a topic, with its configs, log start offsets and committed offsets, into a log directory of its own inside the
-   * mirror. That directory is complete before the mirror gives anything up, so a crash leaves at worst a second copy.
+   * Copies a topic, with its configs, log start offsets and committed offsets, into a log directory
+   * of its own inside the mirror. That directory is complete before the mirror removes anything, so
+   * a crash leaves at worst a second copy.
    * @returns the path of the new log directory
    */
   #copyAside(topic: TopicImage): string {
@@ -161,7 +185,8 @@ export class EarlierCopies {
 
 function linkLogs(logs: readonly Log[], root: string, topicId: string): void {
   for (const log of logs) {
-    // Only closed segments are linked, which takes no space.
+    // Only closed segments are hard-linked, which takes no space, so the active one is rolled
+    // first.
     if (log.segments.at(-1)?.size !== 0) log.roll()
     runToCompletion(copyFiles(fs, log.dir, join(root, basename(log.dir)), { topicId, link: true }))
   }
@@ -173,7 +198,10 @@ function linkLogs(logs: readonly Log[], root: string, topicId: string): void {
   write(RECOVERY_POINT_CHECKPOINT_NAME, (log) => log.logEndOffset)
 }
 
-/** A name such as `20260131T120000Z`, so that names sort by age. */
+/**
+ * Returns a path in `parent` that does not exist, with a name such as `20260131T120000Z`, so that
+ * names sort by age.
+ */
 function unusedPath(parent: string, ms: number): string {
   const path = join(parent, new Date(ms).toISOString().replace(/[-:]|\.\d+/g, ''))
   return fs.exists(path) ? unusedPath(parent, ms + 1000) : path

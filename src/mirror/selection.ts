@@ -1,3 +1,8 @@
+/**
+ * Decides which topics the `mirror` command copies, from its `--topic`, `--exclude-topic` and
+ * `--internal` flags, and finds out what has become of mirrored topics that the cluster's catalog
+ * lacks.
+ */
 import type { Catalog, ClusterTopic } from '../client/catalog.ts'
 import { type Cluster, metadataRequest } from '../client/cluster.ts'
 import { METADATA, METADATA_BY_ID } from '../client/exchanges.ts'
@@ -10,38 +15,51 @@ import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
 const ALL = '.*'
 
 export interface TopicChoice {
-  /** Names or regular expressions; all topics by default. */
+  /** The names or regular expressions of the topics to copy; all topics by default. */
   readonly topics?: readonly string[] | undefined
-  /** Those to leave out. One that matches nothing is no mistake, because topics come and go. */
+  /**
+   * The names or regular expressions of the topics to leave out. A pattern may match nothing,
+   * because topics come and go.
+   */
   readonly excluded?: readonly string[] | undefined
 }
 
 export interface SelectedTopics {
   readonly listed: readonly ClusterTopic[]
-  /** The chosen topics of the mirror that the cluster no longer lists, and why. */
+  /**
+   * The selected topics that the mirror has and the cluster does not list, and whether they are
+   * deleted or hidden by ACLs.
+   */
   readonly unlisted: ReadonlyMap<string, 'deleted' | 'refused'>
 }
 
-/** Which topics are mirrored. The expressions are the user's own, so they take as long as they need. */
+/**
+ * The user's selection of topics to mirror. The regular expressions are the user's own, so matching
+ * them has no time limit.
+ */
 export class Selection {
   readonly #wanted: ReadonlyMap<string, TopicPattern>
   readonly #excluded: readonly TopicPattern[]
-  /** Also Kafka's own. */
+  /** Whether Kafka's internal topics are selected too. */
   readonly internal: boolean
 
-  /** Throws InvalidArgumentError for an invalid expression. */
+  /** @throws InvalidArgumentError for an invalid expression */
   constructor({ topics = [ALL], excluded = [] }: TopicChoice, internal: boolean) {
     this.#wanted = new Map(topics.map((each) => [each, new TopicPattern(each)]))
     this.#excluded = excluded.map((each) => new TopicPattern(each, '--exclude-topic'))
     this.internal = internal
   }
 
-  /** Whether the user has given this very name. */
+  /** Whether the user has given exactly this name, as opposed to an expression that matches it. */
   names(topic: string): boolean {
     return this.#wanted.has(topic)
   }
 
-  /** Throws BrokerRefusedError for a name or an expression for which neither the cluster nor the mirror has a topic. */
+  /**
+   * Validates the selection at the start of a run.
+   * @throws BrokerRefusedError for a name or an expression for which neither the cluster nor the
+   * mirror has a topic
+   */
   async check(cluster: Cluster, catalog: Catalog, mirrored: readonly string[]): Promise<void> {
     this.#chooser(catalog, mirrored)
     for (const [wanted, found] of this.#match(catalog, mirrored)) {
@@ -52,15 +70,17 @@ export class Selection {
         )
       }
       if (found.length > 0 || wanted === ALL) continue
-      // The catalog leaves out what the user may not see. Asked by its name, the cluster says so.
+      // The catalog omits topics that the user may not see. A request by name gets an authorization
+      // error instead.
       if (/^[\w.-]+$/.test(wanted)) await cluster.leadersOf(wanted)
       throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${wanted}`)
     }
   }
 
   /**
-   * Throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic.
-   * @param topicIds those of the mirror's topics, by their names
+   * Applies the selection to a catalog.
+   * @param topicIds the ids of the mirror's topics, by name
+   * @throws BrokerRefusedError if the cluster does not say what has become of a mirrored topic
    */
   async of(
     cluster: Cluster,
@@ -85,7 +105,10 @@ export class Selection {
     return { listed, unlisted }
   }
 
-  /** Throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}. */
+  /**
+   * Returns a predicate for the selected topics.
+   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}
+   */
   #chooser(
     catalog: Catalog,
     mirrored: readonly string[],
@@ -99,8 +122,9 @@ export class Selection {
   }
 
   /**
-   * The topics of each name and expression.
-   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}, also for a topic that is created later
+   * Returns the topics that each name and expression matches, without the internal ones.
+   * @throws InvalidArgumentError as {@link TopicPattern.refuseLeftOut}, also for a topic that is
+   * created later
    */
   #match({ topics }: Catalog, mirrored: readonly string[]): ReadonlyMap<string, readonly string[]> {
     const ordinary = new Set(
@@ -128,7 +152,7 @@ async function askByName(
       const error = errorName(codes.get(name) ?? ERROR_CODES.NONE)
       if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return [name, 'deleted']
       if (error === 'TOPIC_AUTHORIZATION_FAILED') return [name, 'refused']
-      // Without an error the catalog is out of date, which a retry mends.
+      // If the topic has no error, the catalog is out of date, so the error is a retriable one.
       throw refusal(
         error === 'NONE' ? 'LEADER_NOT_AVAILABLE' : error,
         `${cluster.bootstrap} does not list the topic ${name}`,
@@ -137,7 +161,10 @@ async function askByName(
   )
 }
 
-/** A name without ACLs is refused even if there is no such topic. By its id, Kafka tells a deleted topic from a hidden one. */
+/**
+ * Returns the topic ids that the cluster does not know. Kafka refuses a name without ACLs even if
+ * there is no such topic, but a request by id distinguishes a deleted topic from a hidden one.
+ */
 async function unknownIds(
   cluster: Cluster,
   ids: readonly string[],

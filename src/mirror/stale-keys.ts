@@ -1,3 +1,7 @@
+/**
+ * Compares the keys of one partition of a mirror with the cluster's, to find out whether the copy
+ * of a compacted topic has missed tombstones. mirror/comparisons.ts schedules these comparisons.
+ */
 import { randomUUID } from 'node:crypto'
 import { highest } from '../base/collections/highest.ts'
 import { LatestOffsets } from '../base/collections/latest-offsets.ts'
@@ -13,26 +17,36 @@ import type { Batch } from '../records/batch.ts'
 import type { Log } from '../storage/index.ts'
 import type { MirrorCopy } from './partition.ts'
 
-/** The cleaner may replace a record with a newer one before it is read, so the records that have arrived meanwhile are read too. */
+/**
+ * The most rounds of reading the cluster's partition. The cleaner may replace a record with a newer
+ * one before it is read, so each further round reads the records that have arrived meanwhile.
+ */
 const ROUNDS = 4
 
-/** Replaces the offset of a key once the cluster has shown that record, or a later one. */
+/**
+ * The value that replaces the offset of a key once the cluster has shown that record, or a later
+ * one with that key.
+ */
 const CONFIRMED = -1n
 
-/** Awaited after each batch, with the bytes that it has taken from the cluster. It throws to end the comparison. */
+/**
+ * A throttle that is awaited after each batch, with the number of bytes fetched from the cluster.
+ * It throws to end the comparison.
+ */
 export type Pace = (fetchedBytes: number) => Promise<void> | undefined
 
 /**
- * Whether a copy lacks a tombstone or a transaction marker that changes its table. The cleaner removes both after
- * `delete.retention.ms`.
+ * Whether a copy lacks a tombstone or a transaction marker that changes the latest value of a key.
+ * The cluster's cleaner removes both after `delete.retention.ms`. Any of these shows it:
  *
- * - A key has a value in the copy, and no committed record in the cluster. The keys below the cluster's log start offset do
- *   not count, because retention may have taken them.
- * - The last record of a key is later in the copy than in the cluster. It was aborted, and the copy has ended its transaction
- *   with the producer's next marker.
- * - A transaction is open in the copy, and the cluster has removed its first batch, so its marker may be gone too.
+ * - A key has a value in the copy, and no committed record in the cluster. The keys below the
+ *   cluster's log start offset do not count, because retention may have deleted them.
+ * - The last record of a key is later in the copy than in the cluster. It was aborted, and the copy
+ *   has ended its transaction with the producer's next marker.
+ * - A transaction is open in the copy, and the cluster has removed its first batch, so its marker
+ *   may be gone too.
  *
- * Throws BrokerRefusedError, BrokerUnreachableError and CorruptBatchError.
+ * @throws BrokerRefusedError, BrokerUnreachableError, CorruptBatchError
  */
 export async function hasStaleKeys(
   cluster: Cluster,
@@ -81,12 +95,16 @@ async function beginsAtStart(batches: BatchFetcher): Promise<boolean> {
   }
 }
 
-/** The offset of a tombstone is stored as a negative number, because the cluster need not have its key. This is its own inverse. */
+/**
+ * Encodes the offset of a tombstone as a number below `CONFIRMED`, or decodes it: the function is
+ * its own inverse. A negative offset never counts as stale, which is right because the cluster need
+ * not have a deleted key.
+ */
 function flipped(offset: bigint): bigint {
   return -2n - offset
 }
 
-/** The last committed record of each key from an offset on. */
+/** Returns the offset of the last committed record of each key, from `startOffset` on. */
 async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<LatestOffsets> {
   const keys = new LatestOffsets(randomUUID())
   if (startOffset >= log.logEndOffset) return keys
@@ -105,6 +123,10 @@ async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<Latest
   return keys
 }
 
+/**
+ * Marks each key as `CONFIRMED` for which the cluster has a committed record at the copy's offset
+ * or later.
+ */
 async function confirmKeys(
   batches: BatchFetcher,
   keys: LatestOffsets,
@@ -132,7 +154,10 @@ function recordsOf(batch: Batch): ReturnType<Batch['records']> | [] {
   return batch.isControl ? [] : batch.records()
 }
 
-/** The offsets of the cluster's committed records. */
+/**
+ * Returns the range of the cluster's partition that is decided: from the log start offset to the
+ * last stable offset.
+ */
 async function rangeOf(
   cluster: Cluster,
   copy: MirrorCopy,

@@ -18,7 +18,10 @@ export interface PlacedPartition {
 const MAX_AT_ONCE = 1000
 const RETRY_MS = 50
 const TIMEOUT_MS = 30_000
-/** After these errors the controllers have already changed the partition, so the proposal waits for the metadata. */
+/**
+ * The errors after which a proposal is not sent again: the controllers have already changed the
+ * partition, so the leader waits for the new metadata.
+ */
 const OVERTAKEN: readonly ErrorName[] = [
   'FENCED_LEADER_EPOCH',
   'INVALID_UPDATE_VERSION',
@@ -27,6 +30,10 @@ const OVERTAKEN: readonly ErrorName[] = [
   'UNKNOWN_TOPIC_OR_PARTITION',
   'NEW_LEADER_ELECTED',
 ]
+/**
+ * The errors with which the controllers reject a proposal. The leader drops it, and may propose
+ * again later.
+ */
 const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATTEMPTED']
 
 /**

@@ -13,7 +13,10 @@ export interface DirectoryAssignment {
   readonly directoryId: string
 }
 
-/** `AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST` */
+/**
+ * The most assignments in one request, as Kafka's
+ * `AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST`.
+ */
 const MAX_ASSIGNMENTS = 2250
 /** Assignments are collected for this long, so that they share one request. */
 const GATHERING_MS = 100

@@ -8,11 +8,13 @@ import { DESCRIBE_ACLS } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 
 const TIMEOUT_MS = 5000
+/** The code of Kafka's wildcard in each enum of an ACL filter. */
 const ANY = 1
 
 /**
- * The authorizer of a broker; undefined in a cluster without ACLs. If the controllers have an authorizer, the
- * broker gets one whatever its own config says. Otherwise it would be an open door to the cluster.
+ * Returns the authorizer of a broker in a cluster, or undefined if the cluster uses no ACLs. If the
+ * controllers have an authorizer, the broker gets one whatever its own config says. Otherwise
+ * clients could bypass the cluster's ACLs through it.
  * @throws InvalidConfigError, BrokerUnreachableError
  */
 export async function authorizerOf(
@@ -27,7 +29,10 @@ export async function authorizerOf(
   )
 }
 
-/** Any response to DescribeAcls but SECURITY_DISABLED shows an authorizer, even one that denies the request. */
+/**
+ * Asks whether the controllers have an authorizer. Any response to DescribeAcls but
+ * SECURITY_DISABLED shows one, even a response that denies the request.
+ */
 async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
   const everything = {
     resourceTypeFilter: ANY,

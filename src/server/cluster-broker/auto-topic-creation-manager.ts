@@ -48,7 +48,11 @@ export class AutoTopicCreationManager {
     this.#onFailure = options.onFailure
   }
 
-  /** @param client whose ACLs apply to the creation; undefined for a topic that the broker itself needs */
+  /**
+   * Starts to create the topics, except those whose creation is under way.
+   * @param client the request whose ACLs apply to the creation; undefined for a topic that the
+   * broker itself needs
+   */
   create(names: readonly string[], client?: RequestContext): void {
     const missing = names
       .filter((name) => name !== SHARE_GROUPS && !this.#creating.has(name))

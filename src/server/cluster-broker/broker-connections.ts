@@ -7,16 +7,16 @@ import { refusal } from '../../client/refusal.ts'
 import type { ClusterImage } from './metadata.ts'
 import { endpointOf } from './nodes.ts'
 
-/** `replica.socket.timeout.ms` */
+/** The default of `replica.socket.timeout.ms`. */
 const TIMEOUT_MS = 30_000
 
 interface OpenedConnection {
-  /** `host:port` */
+  /** The broker's address, as `host:port`. */
   readonly at: string
   /** The epoch of the other broker when the connection was opened; undefined if it was fenced. */
   readonly epoch: bigint | undefined
   readonly node: Promise<NodeConnection>
-  /** What {@connection node} has resolved to. */
+  /** The connection to which `node` has resolved. Undefined while it is being opened. */
   opened?: NodeConnection
   readonly closing: AbortController
 }
@@ -58,8 +58,8 @@ export class BrokerConnections implements Brokers {
       connection.opened = await connection.node
       return await connection.opened.send(exchange, value, this.#pause)
     } catch (error) {
-      // Even a refusal drops the connection: the next authentication may succeed, or the broker may have been
-      // upgraded.
+      // Any error drops the connection, even a refusal: the next authentication may succeed, or the
+      // broker may have been upgraded.
       this.#drop(brokerId, connection)
       throw error
     }
@@ -82,8 +82,8 @@ export class BrokerConnections implements Brokers {
   }
 
   /**
-   * Closes the connections to brokers that were fenced or restarted since, because their requests may never get a
-   * response.
+   * Closes the connections to brokers that were fenced or restarted after the connection was
+   * opened, because requests on them may never get a response.
    */
   dropOutdated(): void {
     for (const [brokerId, connection] of this.#connections) {

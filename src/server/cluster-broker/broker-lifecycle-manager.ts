@@ -39,16 +39,16 @@ export interface LifecycleOptions {
   /** The broker epoch in the marker of the last clean shutdown; −1 after a crash. */
   readonly previousBrokerEpoch: bigint
   readonly heartbeatMs: number
-  /** `initial.broker.registration.timeout.ms` */
+  /** How long the registration is retried: `initial.broker.registration.timeout.ms`. */
   readonly registrationMs: number
   /** The offset of the last metadata record that the broker has applied. */
   readonly appliedOffset: () => bigint
   readonly onFailure: (error: unknown) => void
-  /** Is told what the start is waiting for, if that takes long. */
+  /** Called with the reason if a step of the start has to wait for long. */
   readonly onWait: (reason: string) => void
 }
 
-/** The last response to a heartbeat. */
+/** The broker's state according to the last response to a heartbeat. */
 interface HeartbeatState {
   readonly isCaughtUp: boolean
   readonly isFenced: boolean
@@ -70,7 +70,7 @@ export class BrokerLifecycleManager {
   #state: HeartbeatState = { isCaughtUp: false, isFenced: true, mayStop: false }
   #isStopped = false
   #failedDirectories: readonly string[] = []
-  /** How many of the failed directories the controllers have been told of. */
+  /** The number of failed directories that have been reported to the controllers. */
   #reportedCount = 0
   #beating: Promise<void> | undefined
   /** Notified after each heartbeat. */

@@ -14,7 +14,10 @@ import {
 import { MalformedMessageError } from '../../protocol/malformed-message-error.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 
-/** For responses that have one error code at the top level. */
+/**
+ * Whether a response with a top-level error code comes from a controller that is not the active
+ * one.
+ */
 export function isNotController({ errorCode }: { readonly errorCode: number }): boolean {
   return errorCode === ERROR_CODES.NOT_CONTROLLER
 }
@@ -28,8 +31,8 @@ interface SendOptions<A> {
    */
   readonly giveUpMs: number
   /**
-   * The request is forwarded for a client. An unreadable response then fails it at once: it may be too long, and a
-   * retry would get the same.
+   * Whether the request is forwarded for a client. An unreadable response then fails it at once:
+   * the response may be too long, and a retry would get the same.
    */
   readonly isOfClient?: boolean
   /** Aborts the wait behind earlier requests, and the wait for an active controller. */
@@ -89,15 +92,17 @@ export class ControllerChannel {
   }
 
   /**
-   * @throws BrokerUnreachableError if no active controller responds within `giveUpMs`, or the channel is closed;
-   * the reason of the signal
+   * Sends a request to the active controller, after the requests that were queued before it.
+   * @throws BrokerUnreachableError if no active controller responds within `giveUpMs`, or the
+   * channel is closed; the signal's reason if it aborts
    */
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: SendOptions<A>): Promise<A> {
     const until = performance.now() + options.giveUpMs
     await this.#turn.acquire(false, options.signal)
     try {
       if (this.#failure !== undefined && performance.now() >= until) {
-        // Thousands of expired requests may be queued behind this one, so each fails in an iteration of its own.
+        // Thousands of expired requests may be queued behind this one, so each fails in its own
+        // iteration of the event loop.
         await nextTurn()
         throw this.#failure
       }

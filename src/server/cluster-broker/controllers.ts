@@ -51,7 +51,8 @@ export class Controllers {
   }
 
   /**
-   * A new connection for one purpose, so that a slow request of another kind cannot delay it.
+   * Creates a channel with its own connection, so that a slow request of another kind cannot delay
+   * its requests.
    * @param timeoutMs how long one response may take
    */
   newChannel(timeoutMs?: number): ControllerChannel {
@@ -64,7 +65,10 @@ export class Controllers {
     return channel
   }
 
-  /** Fails the requests that are under way. The metadata is followed until it is closed itself. */
+  /**
+   * Closes all channels, which fails their requests. The metadata log is still followed, until
+   * `metadata` is closed.
+   */
   async closeChannels(): Promise<void> {
     await Promise.all(this.#channels.map((channel) => channel.close()))
   }

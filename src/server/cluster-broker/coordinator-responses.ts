@@ -26,7 +26,7 @@ const OF_TRANSACTIONS: ReadonlySet<Api> = new Set([
   APIS.EndTxn,
   APIS.InitProducerId,
 ])
-/** `offsets.commit.timeout.ms` */
+/** How long a response waits for the replicas: the default of `offsets.commit.timeout.ms`. */
 const REPLICATION_MS = 5000
 
 /**
@@ -41,7 +41,10 @@ export function respondingWhenReplicated(
   services: Pick<BrokerServices, 'groups' | 'replicas' | 'transactions'>,
 ): readonly ApiHandler[] {
   const { groups, replicas, transactions } = services
-  /** The coordinator's partitions for the ids of a request, as far as this broker leads them. */
+  /**
+   * Returns the coordinator's partitions for the group ids or transactional ids of a request, as
+   * far as this broker leads them.
+   */
   const partitionsOf = (api: Api, ids: readonly string[]): readonly Partition[] => {
     const [topic, coordinator] = OF_GROUPS.has(api)
       ? [OFFSETS_TOPIC, groups]
@@ -92,8 +95,9 @@ interface CoordinatorRequest {
 }
 
 /**
- * The empty string is a valid id of a group that only commits. It is also the value of `groupId` in versions that
- * use `groups`.
+ * Returns the group ids that a request names. The empty string is a valid id of a group that only
+ * commits, but it is also the value of `groupId` in versions that use `groups`, so `groups` is
+ * checked first.
  */
 export function groupsOf({
   groupId,
@@ -117,7 +121,7 @@ function transactionalIdsOf(request: CoordinatorRequest): string[] {
 
 /**
  * Waits until everything in the coordinators' partitions is replicated.
- * @param hurry its abort ends the wait
+ * @param signal ends the wait when it aborts
  * @returns false if another broker has become the coordinator, or the replicas take too long
  */
 export async function areReplicated(

@@ -1,3 +1,7 @@
+/**
+ * The requests that a broker sends to controllers and to other brokers. Each constant pairs a
+ * request with its response, and gives the versions that the broker can use.
+ */
 import { ADD_PARTITIONS_TO_TXN_REQUEST } from '../../protocol/messages/add-partitions-to-txn-request.ts'
 import { ADD_PARTITIONS_TO_TXN_RESPONSE } from '../../protocol/messages/add-partitions-to-txn-response.ts'
 import { ALLOCATE_PRODUCER_IDS_REQUEST } from '../../protocol/messages/allocate-producer-ids-request.ts'
@@ -19,7 +23,6 @@ import { ENVELOPE_RESPONSE } from '../../protocol/messages/envelope-response.ts'
 import { WRITE_TXN_MARKERS_REQUEST } from '../../protocol/messages/write-txn-markers-request.ts'
 import { WRITE_TXN_MARKERS_RESPONSE } from '../../protocol/messages/write-txn-markers-response.ts'
 
-/** The requests that a broker sends to controllers and to other brokers, with the versions that it can use. */
 export const DESCRIBE_ACLS = {
   request: DESCRIBE_ACLS_REQUEST,
   response: DESCRIBE_ACLS_RESPONSE,

@@ -13,17 +13,23 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
 export interface FollowerReplicaOptions extends CopyOptions {
-  /** The disk of the replica has failed. */
+  /** Called when the disk of the replica has failed. */
   readonly onFatal: (error: unknown) => void
   readonly onHighWatermark: () => void
-  /** The log has lost the records that the leader does not have. It ended at `from`, and now ends at `to`. */
+  /**
+   * Called after the log was truncated to remove records that the leader does not have. It ended at
+   * `from`, and ends at `to`.
+   */
   readonly onTruncated: (from: bigint, to: bigint) => void
 }
 
 /** A partition that this broker follows. Unlike a plain copy it keeps the leader's high watermark, up to which it serves consumers. */
 export class FollowerReplica extends PartitionCopy {
   readonly #options: FollowerReplicaOptions
-  /** Where the log ended before the truncation that is under way. A long one lowers the end in several steps. */
+  /**
+   * The log end offset before the truncation that is under way. A long truncation lowers the end in
+   * several steps.
+   */
   #endBeforeTruncation: bigint | undefined
 
   constructor(options: FollowerReplicaOptions) {
@@ -45,7 +51,8 @@ export class FollowerReplica extends PartitionCopy {
     return this.#onDisk(() => {
       const bytes = super.take(data)
       const { log } = this
-      // What is left after a truncation may still differ from the leader's log, so its high watermark does not apply yet.
+      // The records left after a truncation may still differ from the leader's, so its high
+      // watermark does not apply yet.
       if (divergingEpochOf(data) !== undefined) this.#reportTruncation()
       // After an election the leader's high watermark may be lower for a while.
       else if (data.highWatermark !== log.highWatermark) log.updateHighWatermark(data.highWatermark)
@@ -72,7 +79,11 @@ export class FollowerReplica extends PartitionCopy {
     }
   }
 
-  /** A batch is fetched again if it is damaged or the machine fails. A storage error takes the log directory offline. */
+  /**
+   * Runs work on the log, and reports a changed high watermark. After a damaged batch or a failure
+   * of the machine, the error is thrown so that the batch is fetched again. A storage error also
+   * takes the log directory offline.
+   */
   #onDisk<T>(work: () => T): T {
     const before = this.log.highWatermark
     try {

@@ -1,3 +1,8 @@
+/**
+ * Forwards the admin requests that only the controllers can serve, in Envelope requests. A lane,
+ * which some limits here refer to, is the scheduler's queue for one class of work; it is paused
+ * while its responses use too much memory (server/scheduling).
+ */
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { addressBytes } from '../network/address-bytes.ts'
 import { performance } from '../../base/platform/timers.ts'
@@ -44,8 +49,8 @@ const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
 /** The limit for all requests that wait for the controllers. They use the request memory that producers need too. */
 const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
 /**
- * How many requests of one lane may queue at the channel. Each brings a response, even if the response budget has
- * paused that lane.
+ * The most requests of one lane that may queue at the channel. Each of them adds a response to
+ * memory, even if that lane has been paused meanwhile.
  */
 const QUEUED_PER_LANE = 4
 const PRINCIPAL_TYPE = 'User'
@@ -120,8 +125,9 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
 }
 
 /**
- * Forwards requests whose responses may be much larger than they are, and holds them back while their lane is
- * paused. A decoded request must not wait like this, because it may have paused the lane itself.
+ * Returns a function that forwards requests whose responses may be much larger than they are, and
+ * delays them while their lane is paused. A decoded request must not wait like this, because it may
+ * have paused the lane itself.
  */
 function withinBudget(channel: ControllerChannel): Forward {
   const places = new Map<Lane, Semaphore>()
@@ -183,7 +189,7 @@ export function envelopeOf(
   }
 }
 
-/** The request as the client sent it, without its size. */
+/** Rebuilds the request as the client sent it, without its size prefix. */
 function frameOf(
   { api, apiVersion, clientId }: RequestContext,
   correlationId: number,

@@ -1,3 +1,7 @@
+/**
+ * Checks, before a broker joins a cluster, that its log directories and its node id belong to it,
+ * and reads whether its last shutdown was clean.
+ */
 import { join, resolve } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { UNKNOWN_DIRECTORIES } from '../../internal-topics/metadata/directory-ids.ts'
@@ -21,12 +25,14 @@ import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 
-/** Which broker a log directory belongs to. */
+/**
+ * The cluster and node that a log directory belongs to, and its own id, as in `meta.properties`.
+ */
 export interface BrokerIdentity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
-  /** `meta.properties` is missing, or lacks the id of the directory. */
+  /** Whether `meta.properties` is missing, or lacks the id of the directory. */
   readonly isNew: boolean
 }
 
@@ -64,8 +70,8 @@ function identityOf(root: string, clusterId: string, nodeId: number): BrokerIden
 }
 
 /**
- * {@link identityOf} for all log directories of a broker.
- * @throws InvalidArgumentError also if one is named twice, or is a copy of another
+ * Calls {@link identityOf} for all log directories of a broker.
+ * @throws InvalidArgumentError also if a directory is named twice, or is a copy of another
  */
 export function identitiesOf(
   roots: readonly string[],
@@ -88,9 +94,10 @@ export function identitiesOf(
 }
 
 /**
- * A disk that is not mounted looks like a new one, and its partitions would start again empty. Kafka refuses every
- * unformatted directory.
- * @throws InvalidArgumentError if only some directories are formatted, and the metadata knows one that is missing
+ * Refuses to start with a disk that may not be mounted. Such a disk looks like a new one, and its
+ * partitions would start again empty. Kafka refuses every unformatted directory.
+ * @throws InvalidArgumentError if only some directories are formatted, and the metadata knows one
+ * that is missing
  */
 export function refuseMissingDisk(
   roots: readonly IdentifiedDirectory[],
@@ -129,7 +136,8 @@ export function refuseMissingDisk(
  */
 export function stoppedEpoch(roots: readonly string[]): bigint {
   const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
-  // With a clean epoch the controllers could elect the empty replica, and the others would truncate their logs.
+  // After a partition's directory has been lost, a clean epoch would let the controllers elect the
+  // empty replica, and the others would truncate their logs.
   const hasAll = (root: string): boolean =>
     [...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
       [root, ...roots].some((each) => disk.exists(join(each, name))),
@@ -147,9 +155,10 @@ function stoppedEpochIn(root: string): bigint {
 const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }
 
 /**
- * Brokers and controllers share one range of ids, which Kafka's controllers do not check.
- * @param registered the controllers in the metadata, former ones too; used if the broker may not describe the
- * quorum
+ * Checks that a broker's id is not that of a controller. Brokers and controllers share one range of
+ * ids, which Kafka's controllers do not check.
+ * @param registered the controllers in the metadata, including those that have left; used if the
+ * broker may not describe the quorum
  * @throws InvalidArgumentError if the id is that of a controller
  */
 export async function refuseControllersId(

@@ -6,9 +6,9 @@ import type { Log } from '../../storage/index.ts'
 /** An in-sync follower counts as behind after this long: four times the default of `replica.fetch.wait.max.ms`. */
 const BEHIND_MS = 2000
 
-/** What a leader knows of one follower. Kafka: core/cluster/Replica.scala */
+/** The leader's view of one follower. Kafka: core/cluster/Replica.scala */
 interface Follower {
-  /** −1 until its first fetch. */
+  /** The follower's log end offset; −1 until its first fetch. */
   logEndOffset: bigint
   logStartOffset: bigint
   brokerEpoch: bigint
@@ -28,7 +28,7 @@ export interface IsrProposal {
 /** Whether replicas have joined the ISR or left it. */
 export type IsrChange = 'expand' | 'shrink'
 
-/** The leader's log, as far as its replication is concerned. */
+/** The part of the leader's `Log` that replication needs. */
 export type ReplicatedLog = Pick<
   Log,
   | 'assignEpochStartOffset'
@@ -42,22 +42,31 @@ export interface LeaderPartitionOptions {
   readonly nodeId: number
   readonly log: ReplicatedLog
   readonly state: PartitionState
-  /** Milliseconds, never going back. */
+  /** A monotonic clock, in milliseconds. */
   readonly now: () => number
-  /** `replica.lag.time.max.ms` */
+  /** How long a follower may lag before it leaves the ISR: `replica.lag.time.max.ms`. */
   readonly maxLagMs: number
-  /** Whether a follower stays in the ISR however long it lags. Only a test cluster knows that of its brokers. */
+  /**
+   * Returns whether a follower is known to run, in which case it stays in the ISR however long it
+   * lags. Only a test cluster knows that of its brokers.
+   */
   readonly isAlive?: ((brokerId: number) => boolean) | undefined
   readonly minInsyncReplicas: () => number
-  /** The epoch of a broker that may join the ISR; undefined if it is unknown, fenced or shutting down. */
+  /**
+   * Returns the epoch of a broker that may join the ISR; undefined if it is unknown, fenced or
+   * shutting down.
+   */
   readonly epochOf: (brokerId: number) => bigint | undefined
   /** Returns the rack of an unfenced broker. Without this function all consumers read from the leader. */
   readonly rackOf?: ((brokerId: number) => string | null) | undefined
-  /** The high watermark has risen, or the number of in-sync replicas has changed. */
+  /**
+   * Called when the high watermark has risen, the ISR has changed, or a follower's log start offset
+   * has moved.
+   */
   readonly onProgress: () => void
-  /** The controllers have agreed to a proposal. */
+  /** Called when the controllers have agreed to a proposal. */
   readonly onAccepted?: ((change: IsrChange) => void) | undefined
-  /** The leader has a new ISR to propose to the controllers. */
+  /** Called when the leader has a new ISR to propose to the controllers. */
   readonly onProposal: () => void
 }
 
@@ -148,7 +157,7 @@ export class LeaderPartition implements Followers {
     })
   }
 
-  /** How many in-sync replicas there have to be: never more than there are replicas. */
+  /** The effective `min.insync.replicas`, which is never more than the number of replicas. */
   get leastInSync(): number {
     return Math.min(this.#options.minInsyncReplicas(), this.#state.replicas.length)
   }
@@ -209,7 +218,12 @@ export class LeaderPartition implements Followers {
     return undefined
   }
 
-  /** Kafka: common/replica/RackAwareReplicaSelector.java; ReplicaManager.findPreferredReadReplica */
+  /**
+   * Returns the follower in the consumer's rack that should serve its fetch, or undefined if the
+   * leader should.
+   *
+   * Kafka: common/replica/RackAwareReplicaSelector.java; ReplicaManager.findPreferredReadReplica
+   */
   nearestTo(rackId: string, fetchOffset: bigint): number | undefined {
     const { nodeId, rackOf } = this.#options
     if (rackOf === undefined || rackId === '' || rackOf(nodeId) === rackId) return undefined
@@ -276,7 +290,7 @@ export class LeaderPartition implements Followers {
     return { isr, leaderEpoch, partitionEpoch }
   }
 
-  /** The controllers have agreed to a proposal. */
+  /** Applies a proposal that the controllers have accepted. */
   accepted(changed: Pick<PartitionState, 'isr' | 'leaderEpoch' | 'partitionEpoch'>): void {
     const { leaderEpoch, partitionEpoch } = this.#state
     if (changed.leaderEpoch !== leaderEpoch || changed.partitionEpoch < partitionEpoch) return
@@ -287,12 +301,18 @@ export class LeaderPartition implements Followers {
     this.#become({ ...this.#state, ...changed })
   }
 
-  /** The controllers have rejected a replica in the proposal. A later fetch or lag check proposes again. */
+  /**
+   * Drops a proposal in which the controllers have rejected a replica. A later fetch or lag check
+   * proposes again.
+   */
   declined(): void {
     this.#proposed = undefined
   }
 
-  /** @returns whether it has risen */
+  /**
+   * Raises the high watermark to the lowest log end offset of the replicas that count, and returns
+   * whether it has risen.
+   */
   #raiseHighWatermark(): boolean {
     const { log } = this
     if (this.#hasResigned || !this.areEnough) return false

@@ -1,3 +1,4 @@
+/** Opens, checks and formats the log directories when a broker starts as a member of a cluster. */
 import { join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
@@ -19,9 +20,12 @@ import type { IdentifiedDirectory } from './identity.ts'
 
 export interface OpenedLogs {
   readonly logs: LogDirectories
-  /** Whether there were logs, and no clean shutdown before. */
+  /** Whether logs existed without a clean shutdown, so that they were recovered. */
   readonly recovered: boolean
-  /** What recovery has truncated and where a copy of it is, one sentence for each partition. */
+  /**
+   * One sentence for each partition that recovery has truncated, which says what was removed and
+   * where a copy of it is.
+   */
   readonly losses: readonly string[]
 }
 
@@ -61,8 +65,9 @@ export function openLogs(
 }
 
 /**
- * Takes a directory offline that is too full for its recovery, as long as another one is left. Any other
- * log that cannot be opened ends the start, as in Kafka: the broker could be made its leader.
+ * Checks that all logs have opened. A directory that is too full for its recovery is taken offline,
+ * as long as another one is left. Any other log that cannot be opened ends the start, as in Kafka:
+ * the broker could be made its leader.
  * @throws StorageIoError
  */
 export function refuseDamaged(logs: LogDirectories): void {

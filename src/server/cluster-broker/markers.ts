@@ -1,3 +1,7 @@
+/**
+ * Delivers the commit and abort markers of a transaction coordinator to the leaders of the
+ * transaction's partitions.
+ */
 import { RequestBatcher } from '../../client/request-batcher.ts'
 import { errorName, type ErrorName } from '../../base/error-codes.ts'
 import type { WritableTxnMarker } from '../../protocol/messages/write-txn-markers-request.ts'
@@ -29,6 +33,7 @@ const PARTITIONS_AT_ONCE = 2000
  * transactions try again later.
  */
 const MAX_WAITING = 100_000
+/** A marker for at most this many local partitions is exempt from `MAX_WAITING`. */
 const FEW_PARTITIONS = 8
 
 /** The partitions of a transaction that one broker leads, with their indexes in the transaction's list. */
@@ -36,7 +41,7 @@ interface Led {
   readonly places: Places[number][]
   readonly indexes: number[]
 }
-/** The error of each partition. */
+/** The error of each partition, by `partitionKey`. */
 type Errors = ReadonlyMap<string, ErrorName>
 /** The errors of a response, by producer id. */
 type ErrorsByProducer = ReadonlyMap<bigint, Errors>
@@ -44,9 +49,9 @@ type ErrorsByProducer = ReadonlyMap<bigint, Errors>
 export interface MarkersToLeaders {
   readonly write: WriteMarkers
   /**
-   * Fails the markers that are queued for a former leader, so that they are sent to the new one. A marker in
-   * flight is waited for: it has no leader epoch, and could end the producer's next transaction if that broker
-   * leads again.
+   * Fails the markers that are queued for a broker that has stopped leading their partitions, so
+   * that they are sent to the new leader. A marker in flight is waited for: it has no leader epoch,
+   * and could end the producer's next transaction if that broker leads again.
    */
   readonly metadataChanged: () => Steps<void>
 }
@@ -102,9 +107,9 @@ export function markersToLeaders(options: {
     marker: Marker,
     errors: ErrorName[],
   ): Promise<void> => {
-    // The pieces go one after the other, because a response lists each producer only once.
+    // The chunks are sent one after the other, because a response lists each producer only once.
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
-      // Pieces for an unreachable leader fail at once, so the loop has to yield.
+      // Chunks for an unreachable leader fail at once, so the loop has to yield.
       if (from > 0) await inLaterTurn(LANES.markers, () => undefined)
       const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = piece.map(({ topic, partition }) => {

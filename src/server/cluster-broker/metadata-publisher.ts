@@ -6,7 +6,10 @@ import type { ClusterImage, ObservedMetadata } from './metadata.ts'
 import type { BrokerSetup } from './options.ts'
 import type { Replication } from './replication.ts'
 
-/** How many slices of `__consumer_offsets` the deletion of a topic may read while the next change of the metadata waits. */
+/**
+ * The number of slices of `__consumer_offsets` that are read to delete a topic's offsets while the
+ * next change of the metadata waits.
+ */
 const DELETION_SLICES = 100
 
 /**
@@ -32,7 +35,8 @@ export function publishMetadata(
 
   function* apply(now: ClusterImage, offsetDeletion: Iterable<void>): Steps<void> {
     if ((now.brokers.get(nodeId)?.brokerEpoch ?? -1n) > lifecycle.brokerEpoch) {
-      // The roles in the metadata belong to the other broker, so this one has nothing to hand over.
+      // Another broker has registered with this node id. The roles in the metadata are that
+      // broker's, so this one has nothing to hand over.
       replicas.followers = new Map()
       void lifecycle.stop()
       fatal(refusal('STALE_BROKER_EPOCH', `another broker has registered as node ${nodeId}`))

@@ -1,3 +1,7 @@
+/**
+ * A broker's view of the cluster's metadata: the immutable `ClusterImage`, and `ObservedMetadata`,
+ * which builds the images from the controllers' metadata log.
+ */
 import { MetadataObserver, type ObserverOptions } from '../../client/metadata-observer.ts'
 import type { Address } from '../../client/node-connection.ts'
 import type { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
@@ -19,12 +23,18 @@ import type { RegisterBrokerRecord } from '../../protocol/messages/register-brok
 
 /** The metadata of the cluster at one offset. An image never changes: each publication makes a new one. */
 export interface ClusterImage {
-  /** Its `brokerConfigs` leave out the values that this broker cannot use. */
+  /**
+   * The topics, configs and features. Its `brokerConfigs` leave out the values that this broker
+   * cannot use.
+   */
   readonly image: MetadataImage
   readonly brokers: ReadonlyMap<number, RegisterBrokerRecord>
-  /** By topic id and partition. */
+  /** The states of each topic's partitions, by topic id and then by partition index. */
   readonly partitions: ReadonlyMap<string, readonly PartitionState[]>
-  /** The only part that is changed in place, because there may be too many ACLs to copy. */
+  /**
+   * The ACLs. They are the only part that is changed in place, because there may be too many to
+   * copy.
+   */
   readonly accessControl: AccessControlList
 }
 
@@ -55,7 +65,7 @@ type Notice = (text: string, level: 'info' | 'warn') => void
 export interface ObservedMetadataOptions extends Omit<ObserverOptions, 'replay'> {
   readonly nodeId: number
   readonly onFailure: (error: unknown) => void
-  /** Is told when the active controller is lost, and when one is found. */
+  /** Called when the active controller is lost, and when one is found. */
   readonly onNotice?: Notice | undefined
 }
 
@@ -73,7 +83,10 @@ export class ObservedMetadata implements MetadataStore {
   /** The controller that was last reported as active; undefined after its loss was reported. */
   #activeId: number | undefined
   readonly #usable: UsableBrokerConfigs
-  /** Caches the list of a topic's partitions for as long as the topic is unchanged. */
+  /**
+   * A cache of the list of each topic's partitions, which is valid for as long as the topic is
+   * unchanged.
+   */
   readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
   readonly #partitions = new MapVersions<readonly PartitionState[]>()
   #published: ClusterImage
@@ -100,7 +113,10 @@ export class ObservedMetadata implements MetadataStore {
     this.#published = runToCompletion(this.#imageNow())
   }
 
-  /** Reads everything that is committed. @throws as {@link MetadataObserver.open} */
+  /**
+   * Connects to the controllers, and reads all committed metadata.
+   * @throws as {@link MetadataObserver.open}
+   */
   static async open(options: ObservedMetadataOptions): Promise<ObservedMetadata> {
     const observer = await MetadataObserver.open({
       ...options,
@@ -132,7 +148,8 @@ export class ObservedMetadata implements MetadataStore {
   }
 
   /**
-   * The response to a heartbeat can overtake the record that unfences the broker. Until that arrives, Metadata
+   * Waits, for at most `UNFENCING_MS`, until the metadata shows this broker as unfenced. The
+   * response to a heartbeat can overtake that record, and until it arrives, Metadata responses
    * would not list this broker.
    */
   async untilUnfenced(): Promise<void> {
@@ -142,6 +159,7 @@ export class ObservedMetadata implements MetadataStore {
     }
   }
 
+  /** The latest published image. */
   get now(): ClusterImage {
     return this.#published
   }

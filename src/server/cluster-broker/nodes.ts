@@ -20,7 +20,7 @@ export function endpointOf(
 export class ClusterNodes implements Nodes {
   readonly #now: () => ClusterImage
   readonly #listenerName: string
-  /** The list of brokers is cached, because every Metadata response needs it. */
+  /** A cache of the list of brokers, which every Metadata response needs. */
   #listed:
     | { readonly brokers: ClusterImage['brokers']; readonly nodes: readonly BrokerNode[] }
     | undefined

@@ -1,3 +1,4 @@
+/** The options of a broker that joins a KRaft cluster, and their validation. */
 import { type Credentials, secureContextOf } from '../../client/credentials.ts'
 import type { Address } from '../../client/node-connection.ts'
 import type { OpenConnection } from '../../client/open-connection.ts'
@@ -33,7 +34,7 @@ export interface ClusterBrokerOptions
     > {
   /** The controllers to contact first. */
   readonly controllers: readonly Address[]
-  /** No other node of the cluster may have this id. */
+  /** The broker's `node.id`. No other node of the cluster may have it. */
   readonly nodeId: number
   /** Further log directories. */
   readonly moreDirs?: readonly string[] | undefined
@@ -43,23 +44,35 @@ export interface ClusterBrokerOptions
   /** Further listeners, for clients that do not use the inter-broker listener. */
   readonly clientListeners?: readonly NamedListener[] | undefined
   /**
-   * Only the other brokers of a test cluster use the inter-broker listener. Interceptors and ACLs then
-   * do not apply to it, and `Broker.address` is that of the first client listener.
+   * Whether only the other brokers of a test cluster use the inter-broker listener. Interceptors
+   * and ACLs then do not apply to it, and `Broker.address` is that of the first client listener.
    */
   readonly hidesInterBrokerListener?: boolean | undefined
   /** How the broker authenticates to other brokers. With SASL its own listener requires authentication too. */
   readonly credentials?: Credentials | undefined
-  /** How it authenticates to the controllers; `credentials` by default. */
+  /** How the broker authenticates to the controllers; `credentials` by default. */
   readonly controllerCredentials?: Credentials | undefined
   /** Opens every connection to another node. A test cluster replaces it to cut the network. */
   readonly open?: OpenConnection | undefined
-  /** Whether another broker of a test cluster runs and is connected. Its lag is then a pause of the shared process, so it stays in the ISR. */
+  /**
+   * Returns whether another broker of a test cluster runs and is connected. Its lag is then a pause
+   * of the shared process, so it stays in the ISR.
+   */
   readonly isAlive?: ((brokerId: number) => boolean) | undefined
-  /** What the brokers of a test cluster know together about its resets. */
+  /**
+   * The offsets at which resets of a test cluster have emptied its partitions, shared by all its
+   * brokers.
+   */
   readonly resetOffsets?: ResetOffsets | undefined
-  /** Writes the logs; the disk unless given. A temporary test cluster passes one without fsync. */
+  /**
+   * The file system of the logs; the disk by default. A temporary test cluster passes one without
+   * fsync.
+   */
   readonly fs?: FileSystem | undefined
-  /** Receives what an operator should know, such as a slow start, a lost controller or a truncated replica. */
+  /**
+   * Receives notices for the operator, such as a slow start, a lost controller or a truncated
+   * replica.
+   */
   readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
   /** Receives each change of leader, ISR or replicas of a partition that this broker has a replica of. */
   readonly onPartitionChange?: ((text: string) => void) | undefined
@@ -75,9 +88,12 @@ export interface BrokerSetup {
   readonly dirs: readonly string[]
   /** The inter-broker listener comes first. */
   readonly listeners: readonly NamedListener[]
-  /** Those that the settings of access apply to, which leaves out a hidden inter-broker listener. */
+  /** The listeners to which the access options apply: all but a hidden inter-broker listener. */
   readonly forClients: readonly NamedListener[]
-  /** Judges the listeners with what the metadata adds to the options. */
+  /**
+   * Checks the access options of the listeners again, together with the users and ACLs that the
+   * metadata stores.
+   */
   readonly checkAccess: (stored: StoredAccess) => void
   readonly listenerName: string
   readonly credentials: Credentials
@@ -90,7 +106,10 @@ export interface BrokerSetup {
 
 const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
-/** @throws InvalidArgumentError, InvalidConfigError */
+/**
+ * Validates the options, and fills in their defaults.
+ * @throws InvalidArgumentError, InvalidConfigError
+ */
 export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
   const { credentials = {}, controllerCredentials = credentials } = options
   const { protocol, sasl } = protectionOf(options, credentials)
@@ -104,7 +123,7 @@ export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
     ...(options.clientListeners ?? []),
   ]
   const forClients = listeners.slice(options.hidesInterBrokerListener === true ? 1 : 0)
-  // What needs no metadata is refused before the controllers are asked.
+  // The checks that need no metadata are made before the controllers are contacted.
   checkAccess(forClients, config, options)
   let hasFailed = false
   return {
@@ -127,7 +146,10 @@ export function setupOf(options: ClusterBrokerOptions): BrokerSetup {
   }
 }
 
-/** @throws InvalidConfigError for a class that is not Kafka's own */
+/**
+ * Validates `replica.selector.class`.
+ * @throws InvalidConfigError for any class but Kafka's rack-aware selector
+ */
 function checkSelector(config: BrokerConfig): void {
   const name = config.get('replica.selector.class')
   if (name === '' || name === RACK_AWARE_SELECTOR) return

@@ -7,7 +7,10 @@ import type { KafkatsError } from '../../base/errors.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** A fetch is encoded without yielding, and a leader closes the connection above `kafkats.max.request.partitions`. */
+/**
+ * The most partitions of one fetcher. A fetch is encoded without yielding, and a leader closes the
+ * connection above `kafkats.max.request.partitions`.
+ */
 const PARTITIONS_PER_FETCHER = 4000
 
 type Connections = Brokers & Pick<BrokerConnections, 'dropOutdated'>
@@ -30,7 +33,7 @@ export class ReplicaFetcherManager {
   readonly #connections: Connections[] = []
   #isStopped = false
 
-  /** @param onFailure a fetcher has stopped because of an unexpected error */
+  /** @param onFailure called when a fetcher has stopped because of an unexpected error */
   constructor(
     replica: ReplicaIdentity,
     newConnections: (pause: Pause) => Connections,
@@ -43,7 +46,10 @@ export class ReplicaFetcherManager {
     this.#onFailure = onFailure
   }
 
-  /** The partition is fetched after the next {@link refresh}, or with the next fetch from its leader. */
+  /**
+   * Adds a partition, which is fetched after the next {@link refresh}, or with the next fetch from
+   * its leader.
+   */
   add(copy: PartitionCopy): void {
     if (this.#isStopped) return
     const fetcher =
@@ -81,7 +87,7 @@ export class ReplicaFetcherManager {
     for (const fetcher of this.#all) fetcher.refresh()
   }
 
-  /** Partitions that have failed for some time, with the reason. */
+  /** Returns the partitions that have been failing for at least `forMs`, with their errors. */
   failing(forMs: number): ReadonlyMap<string, KafkatsError> {
     return new Map(this.#all.flatMap((fetcher) => [...fetcher.failing(forMs)]))
   }
