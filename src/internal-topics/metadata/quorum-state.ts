@@ -3,20 +3,21 @@ import { parseUuid, ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { type FileSystem, replaceFile } from '../../storage/index.ts'
 
 /**
- * `quorum-state` of the metadata log, one line of JSON without an end: who leads in which epoch. Version 0 belongs to a
- * cluster whose settings name its voters, version 1 to one whose log names them (kraft.version 1).
+ * The contents of the metadata log's file `quorum-state`, which records the leader and its epoch.
+ * The file is one line of JSON without a newline. Version 0 belongs to a cluster whose settings
+ * name its voters, and version 1 to one whose log names them (kraft.version 1).
  *
- *   0  {"clusterId":"","leaderId":1,"leaderEpoch":3,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1}],"data_version":0}
- *   1  {"leaderId":1,"leaderEpoch":3,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}
+ *    0  {"clusterId":"","leaderId":1,"leaderEpoch":3,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1}],"data_version":0}
+ *    1  {"leaderId":1,"leaderEpoch":3,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}
  *
  * Kafka: raft/FileQuorumStateStore.java, QuorumStateData.json
  */
 export interface QuorumState {
   readonly version: 0 | 1
-  /** −1 if none is known. */
+  /** The leader's node id, or −1 if no leader is known. */
   readonly leaderId: number
   readonly leaderEpoch: number
-  /** Ids; empty in version 1. */
+  /** The node ids of the voters. Empty in version 1. */
   readonly voters: readonly number[]
 }
 
@@ -28,7 +29,9 @@ const MAX_QUORUM_STATE_BYTES = 1024 * 1024
 type Kind = 'leader' | 'epoch' | 'int32' | 'int64' | 'text' | 'uuid' | 'voters'
 
 /**
- * What Kafka takes in each field; it refuses the file if one is missing. A leader of −1 is none.
+ * The fields of each version, with the kind of value that Kafka accepts in each. Kafka refuses the
+ * file if one is missing.
+ *
  * Kafka: QuorumStateDataJsonConverter.java, ElectionState.fromQuorumStateData
  */
 const FIELDS: Readonly<Record<0 | 1, Readonly<Record<string, Kind>>>> = {
@@ -44,7 +47,7 @@ const FIELDS: Readonly<Record<0 | 1, Readonly<Record<string, Kind>>>> = {
 }
 const KINDS: Readonly<Record<Kind, (value: unknown) => boolean>> = {
   leader: (value) => isInt32(value) && value >= -1,
-  // An election makes the next one.
+  // The epoch must leave room for the next election's.
   epoch: (value) => isInt32(value) && value < 0x7fffffff,
   int32: isInt32,
   int64: Number.isInteger,
@@ -61,7 +64,10 @@ function voterIdOf(voter: unknown): unknown {
   return typeof voter === 'object' && voter !== null && 'voterId' in voter && voter.voterId
 }
 
-/** Reads the first JSON object of the first line, as Kafka does. @throws CorruptCheckpointError if there is none, or a field is missing */
+/**
+ * Reads the file as Kafka does, which takes the first JSON object of the first line.
+ * @throws CorruptCheckpointError if there is no such object, or a field is missing or invalid
+ */
 export function readQuorumState(fs: FileSystem, path: string): QuorumState {
   const fail = (message: string): CorruptCheckpointError =>
     new CorruptCheckpointError(`${QUORUM_STATE_NAME}: ${message}`, { file: path, hint: HINT })
@@ -79,7 +85,7 @@ export function readQuorumState(fs: FileSystem, path: string): QuorumState {
   if (typeof value !== 'object' || value === null) throw fail('an object is needed')
   const fields = value as Record<string, unknown>
   if (!('data_version' in fields)) throw fail('data_version is missing')
-  // Kafka reads a text as 0.
+  // Kafka reads a version that is not a number as 0.
   const version = typeof fields['data_version'] === 'number' ? fields['data_version'] : 0
   if (version !== 0 && version !== 1) throw fail(`version ${version} is not known`)
   for (const [name, kind] of Object.entries(FIELDS[version])) {
@@ -99,7 +105,10 @@ export function readQuorumState(fs: FileSystem, path: string): QuorumState {
   return { version, leaderId, leaderEpoch: Math.max(leaderEpoch, 0), voters }
 }
 
-/** The text up to the brace that closes the first one; all of it if none does. */
+/**
+ * Returns the text up to the brace that closes the first opening brace, or the whole text if none
+ * does.
+ */
 function firstObject(text: string): string {
   let depth = 0
   for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"|[{}]/g)) {
@@ -109,7 +118,7 @@ function firstObject(text: string): string {
   return text
 }
 
-/** Replaces the file, durably and as a whole. */
+/** Replaces the file atomically and durably. */
 export function writeQuorumState(fs: FileSystem, path: string, state: QuorumState): void {
   const { leaderId, leaderEpoch, version } = state
   const fields =

@@ -2,21 +2,25 @@ import { type Endpoint, VOTERS_RECORD } from '../../protocol/messages/voters-rec
 import { ProtocolReader } from '../../protocol/reader.ts'
 import type { MetadataLog } from './log.ts'
 
+/** The controllers that vote in a KRaft cluster. */
 export interface Quorum {
   /** `controller.quorum.voters` names the voters of a static quorum, and the metadata log those of a dynamic one. */
   readonly kind: 'static' | 'dynamic'
-  /** Empty if neither the log nor `quorum-state` names them. */
+  /** The voters, sorted by id. Empty if neither the log nor `quorum-state` names them. */
   readonly voters: readonly QuorumVoter[]
 }
 
 export interface QuorumVoter {
   readonly id: number
-  /** Null in a static quorum. */
+  /** The id of the voter's metadata directory, or null in a static quorum. */
   readonly directoryId: string | null
   readonly listeners: readonly Endpoint[]
 }
 
-/** The quorum at the end of a metadata log. Registered controllers include removed voters, so they give only the addresses. */
+/**
+ * Returns the quorum at the end of a metadata log. The registrations of controllers supply only
+ * addresses, because they also include voters that were removed.
+ */
 export function quorumOf({
   snapshotStart: { quorum },
   voters: ids,

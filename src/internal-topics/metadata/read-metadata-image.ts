@@ -1,3 +1,7 @@
+/**
+ * Reads the cluster metadata of a log directory for callers that only read it. {@link readMetadata}
+ * throws at damage, and {@link readMetadataLeniently} reports damage in its result.
+ */
 import { join } from 'node:path'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { CorruptCheckpointError, type KafkatsError } from '../../base/errors.ts'
@@ -16,35 +20,44 @@ import type { NewerRecords } from './newer-records.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from './quorum-state.ts'
 import type { MetadataState } from './state.ts'
 
-/** What a metadata log holds for those who do not write to it. */
+/** The metadata that was read from a metadata log. */
 export interface FoundMetadata {
   readonly image: MetadataImage
-  /** What the image leaves out, such as the replicas of partitions and their log directories. */
+  /**
+   * The full state, which has facts that the image lacks, such as the replicas of partitions and
+   * their log directories.
+   */
   readonly state: MetadataState
-  /** Records that a newer Kafka wrote. The image leaves out what is unknown in them. */
+  /** The records that a newer Kafka wrote. The image lacks their unknown parts. */
   readonly newerRecords: NewerRecords
-  /** How many entries the access control lists have. */
+  /** The number of ACL entries. */
   readonly accessControlEntries: number
 }
 
-/** What a reader of a log directory learns from its metadata, and what it has to do without. */
+/**
+ * The metadata of a log directory as far as it can be read, with the reasons for what is missing.
+ */
 export interface ReadableMetadata {
-  /** Undefined if there is none, or none that can be read. */
+  /** The metadata, or undefined if there is none or it cannot be read. */
   readonly found: FoundMetadata | undefined
-  /** Files beside the log that cannot be read, one sentence each. */
+  /** Sentences for the user, such as one for each file beside the log that cannot be read. */
   readonly notes: readonly string[]
-  /** Why the log itself cannot be read. */
+  /** The reason why the metadata log itself cannot be read, if it is damaged. */
   readonly error: KafkatsError | undefined
-  /** The configs in a log that ZooKeeper has outdated. */
+  /**
+   * The configs from a metadata log that is outdated, because the migration to KRaft was rolled
+   * back (internal-topics/placement/zookeeper.ts). `found` is then undefined.
+   */
   readonly formerConfigs?: Readonly<
     Record<'topicConfigs' | 'brokerConfigs', ReadonlyMap<string, ConfigValues>>
   >
 }
 
 /**
- * Reads the metadata log of a log directory, as far as it is valid; undefined for a missing or empty one. Nothing is changed.
- * @param log what {@link readMetadataLog} has returned, for those who need that too
- * @throws KafkatsError for metadata that is damaged before its end
+ * Reads the metadata log of a log directory up to its last valid batch. Returns undefined if the
+ * log is missing or empty.
+ * @param log the result of {@link readMetadataLog}, if the caller has it already
+ * @throws KafkatsError if the metadata is damaged before its end
  */
 export function readMetadata(
   root: string,
@@ -55,7 +68,11 @@ export function readMetadata(
   return foundIn(log, fs.exists(path) ? readMetaProperties(fs, path) : undefined)
 }
 
-/** The same for those who never write: what is damaged is left out. A failed read is thrown. */
+/**
+ * Reads the metadata like {@link readMetadata}, but does without what is damaged and says so in the
+ * result. It is only for callers that never write. A failed read, such as EIO, is still thrown.
+ * @param known the metadata log, if the caller has read it already
+ */
 export function readReadableMetadata(
   root: string,
   fs: FileSystem,
@@ -76,7 +93,10 @@ export function readReadableMetadata(
   }
 }
 
-/** The files beside a metadata log that cannot be read, and that a reader of it can do without, one sentence each. */
+/**
+ * Returns a sentence each for `meta.properties` and `quorum-state` if they are damaged. A reader of
+ * the metadata can do without both.
+ */
 export function metadataFileNotes(root: string, fs: FileSystem): readonly string[] {
   const files = [
     [join(root, META_PROPERTIES_NAME), readNode],
@@ -99,7 +119,8 @@ function foundIn(
   properties: MetaProperties | undefined,
 ): FoundMetadata | undefined {
   if (log === undefined || log.endOffset === 0n) return undefined
-  // A copy of some directories may lack the file: then any cluster id does, and the voter is the node.
+  // A partial copy may lack `meta.properties`. Then any cluster id will do, and the first voter is
+  // taken to be this node.
   const image = imageOfLog(
     log,
     properties?.clusterId ?? randomUuid(),
@@ -109,7 +130,7 @@ function foundIn(
   return { image, state, newerRecords, accessControlEntries: state.accessControl.size }
 }
 
-/** The image of {@link readMetadata}. */
+/** Returns only the image from {@link readMetadata}. */
 export function readMetadataImage(
   root: string,
   fs: FileSystem = diskFileSystem,

@@ -2,7 +2,9 @@ import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts
 import type { MetadataState } from './state.ts'
 
 /**
- * Why a controller ends at a record that {@link MetadataState.replay} can apply; undefined if it does not.
+ * Returns the reason why Kafka's controller would fail on a record that
+ * {@link MetadataState.replay} accepts, or undefined if Kafka would replay it too. Call it with the
+ * state before the record.
  *
  * Kafka: the `replay` methods of controller/*Manager.java and image/*Delta.java
  */

@@ -14,40 +14,56 @@ import { refusalOf } from './refusals.ts'
 
 const RECORDS_PER_STEP = 200
 
-/** Feeds the batches of a metadata log or a snapshot into a {@link MetadataState}, transactions as a whole. */
+/**
+ * Replays the batches of a metadata log or snapshot into a {@link MetadataState}. The records of a
+ * metadata transaction are applied together when it ends.
+ *
+ * A record that cannot be decoded or applied is unusable, and normally an error. If a newer Kafka
+ * may be the reason, it counts as unknown and not as damage.
+ */
 export class MetadataReplay {
   readonly state: MetadataState
-  /** Of the last batch, 0 before the first. */
+  /** The leader epoch of the last batch, or 0 before the first. */
   lastEpoch = 0
-  /** Of the last batch, in milliseconds since 1970. */
+  /** The timestamp of the last batch, in milliseconds since 1970. */
   lastTimestamp = 0n
-  /** Of the last KRAFT_VOTERS record. */
+  /** The encoded value of the last KRAFT_VOTERS record. */
   votersValue: Buffer | undefined
-  /** Ids; empty if no record has named them. */
+  /** The node ids of the voters. Empty if no record has named them. */
   voters: readonly number[] = []
-  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  /** The records that a newer Kafka wrote. The state lacks their unknown parts. */
   readonly newerRecords = new NewerRecords()
-  /** The first record at which a controller of Kafka ends, although a reader can go on. */
+  /**
+   * The error for the first record on which Kafka's controller would fail, although this replay
+   * continues.
+   */
   refusal: KafkatsError | undefined
-  /** With `skipsUnknown`, the first record that was left out. The state may then lack anything. */
+  /**
+   * The error for the first record that was skipped because of `skipsUnknown`. The state may then
+   * lack anything.
+   */
   unknown: NewerMetadataError | undefined
-  /** A record that was left out may have changed a config. */
+  /** Whether a record that was skipped as unknown may have changed a config. */
   mayLackConfigs = false
-  /** One may have changed which partitions a log directory has. */
+  /**
+   * Whether a record that was skipped as unknown may have changed which partitions a log directory
+   * has.
+   */
   mayLackPartitions = false
-  /** The offset of the last batch that creates a partition. */
+  /** The base offset of the last batch that creates a partition, or −1. */
   lastCreationOffset = -1n
   #refused: string | undefined
   readonly #hint: string | undefined
   readonly #skipsUnusable: boolean
   readonly #skipsUnknown: boolean
+  /** The records of the open transaction, or undefined outside a transaction. */
   #open: MetadataRecord[] | undefined
 
   /**
-   * @param options.hint what to do about a record that cannot be replayed
-   * @param options.skipsUnusable leave such records out
-   * @param options.skipsUnknown leave out only those for which a NewerMetadataError would be thrown
-   * @param options.state of the batches before the first that is added
+   * @param options.hint the advice in the error for a record that cannot be replayed
+   * @param options.skipsUnusable skips such records instead of throwing
+   * @param options.skipsUnknown skips only those for which a NewerMetadataError would be thrown
+   * @param options.state the state to continue from, after earlier batches
    */
   constructor(
     options: {
@@ -63,12 +79,15 @@ export class MetadataReplay {
     this.#skipsUnknown = options.skipsUnknown === true
   }
 
-  /** A transaction of metadata records has begun and not ended. */
+  /** Whether a transaction of metadata records has begun and not ended. */
   get hasOpenTransaction(): boolean {
     return this.#open !== undefined
   }
 
-  /** Of metadata.version. A new cluster sets it in a transaction, which counts before its end. */
+  /**
+   * The level of metadata.version. A new cluster sets it inside a transaction, so the open
+   * transaction counts too.
+   */
   get level(): number {
     const set = this.#open?.findLast(
       (record) =>
@@ -79,20 +98,28 @@ export class MetadataReplay {
       : metadataLevel(this.state.features)
   }
 
-  /** What a newer Kafka wrote was left out, so a record that contradicts the state may be right. */
+  /**
+   * Whether the state may lack something that a newer Kafka wrote. A record that contradicts the
+   * state may then be right.
+   */
   get #isInDoubt(): boolean {
     return this.unknown !== undefined || (!this.newerRecords.isEmpty && isNewerLevel(this.level))
   }
 
   /**
-   * @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before
-   * it; NewerMetadataError if a newer Kafka explains that
+   * Replays one batch.
+   * @throws KafkatsError with the place of a record that cannot be decoded, or that contradicts
+   * earlier ones
+   * @throws NewerMetadataError instead, if a newer Kafka may be the reason
    */
   add(batch: Batch): void {
     runToCompletion(this.addInSteps(batch))
   }
 
-  /** {@link add} with a step for some records, and for each batch. Between them the state may have a part of a transaction. */
+  /**
+   * Does the work of {@link add} in steps, at least one for each batch. Between two steps the state
+   * may hold only a part of a transaction.
+   */
   *addInSteps(batch: Batch): Steps<void> {
     const { place } = batch
     this.lastEpoch = batch.partitionLeaderEpoch
@@ -109,7 +136,8 @@ export class MetadataReplay {
           this.votersValue = control.votersValue ?? this.votersValue
         } else {
           if (record.value === null) throw new Error('a metadata record has no value')
-          // Records of a transaction are kept until it ends, the batch is not.
+          // A transaction's records are kept until it ends, which outlasts the batch's buffer, so
+          // they are copied.
           const value = this.#open === undefined ? record.value : Buffer.from(record.value)
           const { record: known, newer } = readAnyMetadataRecord(value)
           isDecoded = true
@@ -141,7 +169,7 @@ export class MetadataReplay {
     }
   }
 
-  /** Applies the records of a transaction that has begun. */
+  /** Applies the records of the open transaction, if there is one, and closes it. */
   *endTransaction(): Steps<void> {
     const records = this.#open ?? []
     this.#open = undefined
@@ -162,7 +190,10 @@ export class MetadataReplay {
     this.state.replay(record)
   }
 
-  /** Kafka: controller/OffsetControlManager.java */
+  /**
+   * Records a refusal for a transaction marker that is out of order. Kafka:
+   * controller/OffsetControlManager.java
+   */
   #checkMarker({ type }: MetadataRecord): void {
     if (this.unknown !== undefined) return
     if (this.hasOpenTransaction) {
@@ -186,12 +217,15 @@ export class MetadataReplay {
   }
 }
 
+/** Returns whether the name of a record's type matches `types`, or cannot be read. */
 function mayBeOfType(types: RegExp, value: Buffer | null): boolean {
   const name = value === null ? undefined : ifIntact(() => metadataRecordName(value))
   return name === undefined || types.test(name)
 }
 
-/** Why a metadata record cannot be used, with its place. */
+/**
+ * Returns the error for a metadata record that cannot be used, with its file, position and offset.
+ */
 export function unusableRecord(
   batch: Batch,
   offset: bigint,

@@ -1,7 +1,10 @@
 import { join } from 'node:path'
 import { type FileSystem, KRAFT_SNAPSHOT_SUFFIX } from '../../storage/index.ts'
 
-/** What the name of a metadata snapshot says: the offset after its last record, and the leader epoch of that. */
+/**
+ * The two numbers in the name of a metadata snapshot: the offset after its last record, and that
+ * record's leader epoch.
+ */
 export interface SnapshotName {
   readonly offset: bigint
   readonly epoch: number
@@ -11,7 +14,9 @@ export interface SnapshotFile extends SnapshotName {
   readonly file: string
 }
 
-/** The snapshots in a partition directory, from the oldest. Only that of the metadata log has any. */
+/**
+ * Lists the KRaft snapshots in a partition directory, oldest first. Only the metadata log has any.
+ */
 export function snapshotsIn(fs: FileSystem, dir: string): readonly SnapshotFile[] {
   const snapshots = fs.list(dir).flatMap((name) => {
     const snapshot = name.endsWith(KRAFT_SNAPSHOT_SUFFIX) ? parseSnapshotName(name) : undefined
@@ -20,7 +25,12 @@ export function snapshotsIn(fs: FileSystem, dir: string): readonly SnapshotFile[
   return snapshots.sort(byOffsetAndEpoch)
 }
 
-/** 20 digits, any letter, 10 digits; what follows does not matter. Kafka: snapshot/Snapshots.java, parse */
+/**
+ * Parses a name that begins with 20 digits, any character and 10 digits, and ignores the rest.
+ * Returns undefined for any other name.
+ *
+ * Kafka: snapshot/Snapshots.java, parse
+ */
 export function parseSnapshotName(name: string): SnapshotName | undefined {
   const digits = /^(\d{20}).(\d{10})/.exec(name)
   return digits === null ? undefined : { offset: BigInt(digits[1] ?? 0), epoch: Number(digits[2]) }

@@ -4,18 +4,18 @@ import { hasDirectories } from './record-version.ts'
 import { ELR_FEATURE, METADATA_VERSION_FEATURE, metadataLevel } from './releases.ts'
 import { type MetadataState, RESOURCE_TYPES } from './state.ts'
 
-/** Of a block of producer ids that no broker asked for. */
+/** The broker of the ProducerIdsRecord in a snapshot, which no broker asked for. */
 const NOBODY = { brokerId: -1, brokerEpoch: -1n }
 
 /**
- * The records that a snapshot has for a state: replayed, they give the state again.
+ * Yields the records of a snapshot of a state. Replaying them gives the same state again.
  *
  * Kafka: image/MetadataImage.java, `write`
  */
 export function* snapshotRecords(state: MetadataState): Generator<MetadataRecord, void, void> {
   const level = state.features.get(METADATA_VERSION_FEATURE)
   const others = [...state.features].filter(([name]) => name !== METADATA_VERSION_FEATURE)
-  // Its level decides how the records after it are read.
+  // metadata.version comes first, because its level decides how the later records are read.
   if (level !== undefined) yield featureRecord(METADATA_VERSION_FEATURE, level)
   for (const feature of others) yield featureRecord(...feature)
   for (const value of state.brokers.values()) yield { type: 'RegisterBrokerRecord', value }

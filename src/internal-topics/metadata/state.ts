@@ -34,7 +34,7 @@ export interface TopicState {
   readonly partitions: Map<number, PartitionState>
 }
 
-/** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
+/** The codes of the resource types in a ConfigRecord. Kafka: common/config/ConfigResource.java */
 export const RESOURCE_TYPES = {
   topic: 2,
   broker: 4,
@@ -43,23 +43,33 @@ export const RESOURCE_TYPES = {
   group: 32,
 } as const
 
-/** A crash may leave the directories and committed offsets of topics whose deletion was under way. */
+/**
+ * The number of deleted topics that the state remembers. A crash during a deletion may leave the
+ * topic's directories and committed offsets behind.
+ */
 export const REMEMBERED_REMOVALS = 10_000
 
-/** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
+/**
+ * The cluster's metadata after all records up to some offset. {@link replay} changes it in place,
+ * and {@link image} makes an immutable copy of the parts that the broker needs.
+ *
+ * Kafka: image/MetadataDelta.java
+ */
 export class MetadataState {
+  /** The topics, by topic id. */
   readonly topics = new Map<string, TopicState>()
   readonly #topicIds = new Map<string, string>()
   /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
   readonly removedTopics = new Map<string, string>()
   /**
-   * The configs that the `removedTopics` had, by id.
+   * The configs that the `removedTopics` had, by topic id.
    * @internal
    */
   readonly removedConfigs = new Map<string, ConfigValues>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
   /**
-   * The topics whose `cleanup.policy` has had `compact` in some record, and whose logs may so have the cleaner's gaps.
+   * The topics whose `cleanup.policy` has included `compact` in any record. Their logs may have
+   * gaps that the cleaner left.
    * @internal
    */
   readonly onceCompactedTopics = new Set<string>()
@@ -68,42 +78,53 @@ export class MetadataState {
    * @internal
    */
   readonly assignmentEpochs = new WeakMap<TopicState, number[]>()
-  /** By resource name; '' is the cluster's default. */
+  /** The dynamic configs of brokers, by node id. The key '' has the cluster's default. */
   readonly brokerConfigs = new Map<string, Map<string, string>>()
   readonly clientMetricsConfigs = new Map<string, Map<string, string>>()
   readonly groupConfigs = new Map<string, Map<string, string>>()
-  /** By {@link quotaKey} of their entities. */
+  /** The client quotas, by the {@link quotaKey} of their entities. */
   readonly clientQuotas = new Map<string, ClientQuota>()
-  /** By user and mechanism. */
+  /** The SCRAM credentials, by user and then by mechanism. */
   readonly scramCredentials = new Map<string, Map<number, ScramCredential>>()
   readonly features = new Map<string, number>()
-  /** 1: the log names the voters. A control record says so, and clients see it as a feature. */
+  /**
+   * The level of kraft.version. At 1, the log names the voters. A control record sets it, but
+   * clients see it as a feature.
+   */
   kraftVersion = 0
-  /** Registrations by broker, with what changed since. */
+  /** The registrations of brokers by node id, with later changes applied. */
   readonly brokers = new Map<number, RegisterBrokerRecord>()
   readonly controllers = new Map<number, RegisterControllerRecord>()
   readonly accessControl = new AccessControlList()
-  /** By id. */
+  /** The delegation tokens, by token id. */
   readonly delegationTokens = new Map<string, DelegationTokenRecord>()
-  /** Of topics whose partitions have not changed since: a cluster may have 300,000, and a change mostly concerns a few. */
+  /**
+   * The cached images of the topics whose partitions have not changed since. A cluster may have
+   * 300,000 partitions, and a change usually concerns a few.
+   */
   readonly #images = new WeakMap<TopicState, TopicImage>()
-  /** Settings that no image has yet, and that may so be changed in place. */
+  /**
+   * The maps of configs that no image refers to yet, and that can therefore be changed in place.
+   */
   #unpublished = new WeakSet<ConfigValues>()
   readonly #byName = new MapVersions<TopicImage>()
   readonly #byId = new MapVersions<TopicImage>()
   #topicsRevision = {}
   #creationRevision = {}
   nextProducerId = 0n
-  /** How many records have said something; idle controllers write others that say nothing. */
+  /** The number of replayed records, without the NoOpRecords that idle controllers write. */
   changes = 0
 
-  /** Throws an Error that names what a record contradicts; the caller adds the record's place. */
+  /**
+   * Applies one record. Throws a plain Error if the record contradicts the state, and the caller
+   * adds the record's place to it.
+   */
   replay(record: MetadataRecord): void {
     if (record.type !== 'NoOpRecord') this.changes++
     switch (record.type) {
       case 'TopicRecord': {
         const { name, topicId } = record.value
-        // It becomes the name of a directory.
+        // The name is checked because it becomes the name of a directory.
         if (!isValidTopicName(name))
           throw new Error(`${JSON.stringify(name)} is not a valid topic name`)
         if (this.topics.has(topicId)) throw new Error(`there is a topic ${topicId} already`)
@@ -155,7 +176,7 @@ export class MetadataState {
         const { name, mechanism, salt, storedKey, serverKey, iterations } = record.value
         const own = this.scramCredentials.get(name) ?? new Map<number, ScramCredential>()
         this.scramCredentials.set(name, own)
-        // Copies: the record is a view of a buffer that is read into again.
+        // The bytes are copied, because the record is a view of a buffer that is reused.
         own.set(mechanism, {
           salt: lastingCopy(salt),
           storedKey: lastingCopy(storedKey),
@@ -236,7 +257,7 @@ export class MetadataState {
     })
   }
 
-  /** @param topicName '' for all */
+  /** @param topicName the topic, or '' for all topics */
   #clearElr(topicName: string): void {
     const named = this.topics.get(this.#topicIds.get(topicName) ?? '')
     if (named === undefined && topicName !== '') throw new Error(`there is no topic ${topicName}`)
@@ -268,7 +289,8 @@ export class MetadataState {
     value: string | null,
   ): void {
     let own = configs.get(resource)
-    // Those of brokers may be very many, so each image makes its own copy in steps.
+    // A map that an image refers to is copied before it is changed. Brokers' configs are exempt:
+    // they may be very many, so each image copies them itself, in steps.
     if (own === undefined || (configs !== this.brokerConfigs && !this.#unpublished.has(own))) {
       own = new Map(own)
       this.#unpublished.add(own)
@@ -295,6 +317,7 @@ export class MetadataState {
     return topic
   }
 
+  /** Returns a topic's partitions for a change, and drops its cached image. */
   #changing(topic: TopicState): TopicState['partitions'] {
     this.#images.delete(topic)
     return topic.partitions
@@ -328,7 +351,7 @@ export class MetadataState {
     return this.#topicIds.get(name)
   }
 
-  /** Brokers that hold a replica of anything. */
+  /** Returns the ids of the brokers that hold at least one replica. */
   replicaBrokers(): Set<number> {
     const found = new Set<number>()
     for (const { partitions } of this.topics.values()) {
@@ -337,12 +360,15 @@ export class MetadataState {
     return found
   }
 
-  /** A topic whose partitions have not changed has the same image as before. Throws an Error if a topic lacks one of them. */
+  /**
+   * Returns an immutable image of the state. A topic whose partitions have not changed keeps the
+   * same `TopicImage` object. Throws an Error if a topic lacks one of its partitions.
+   */
   image(clusterId: string, nodeId: number): MetadataImage {
     return runToCompletion(this.imageInSteps(clusterId, nodeId))
   }
 
-  /** {@link image}. No record may be replayed between its steps. */
+  /** Does the work of {@link image} in steps. No record may be replayed between them. */
   *imageInSteps(clusterId: string, nodeId: number): Steps<MetadataImage> {
     const topics = this.#byName.next(this.#topicsRevision, this.topics.size)
     const topicsById = this.#byId.next(this.#topicsRevision, this.topics.size)
@@ -354,7 +380,7 @@ export class MetadataState {
         this.#images.set(state, topic)
       }
       topics.set(name, topic)
-      // Both maps grow with the same topic.
+      // Both large maps resize at the same topic, so each insertion gets a step of its own.
       if (topics.size > ENTRIES_PER_STEP) yield
       topicsById.set(topicId, topic)
       yield
@@ -392,7 +418,10 @@ export class MetadataState {
   }
 }
 
-/** A copy in which later maps win. A cluster's may have any size. */
+/**
+ * Copies maps into one, in which later maps win. It works in steps, because a cluster's maps may
+ * have any size.
+ */
 function* merged<Value>(
   ...maps: readonly (ReadonlyMap<string, Value> | undefined)[]
 ): Steps<Map<string, Value>> {

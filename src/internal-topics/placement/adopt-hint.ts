@@ -1,4 +1,8 @@
-/** The `adopt` commands that hints advise. They name the source's release, because its Kafka does not start on a newer format. */
+/**
+ * Builds the `kafkats adopt` commands that the hints of errors suggest. `adopt` copies partitions
+ * into a new log directory. The commands name the source's release, because that Kafka would not
+ * start on a newer format.
+ */
 import { bestEffort } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { readDamagedMetadata } from '../metadata/damaged-log.ts'
@@ -9,15 +13,24 @@ import { logDirectoryAt } from './directories.ts'
 import { metadataModeOf } from './zookeeper.ts'
 import { type FileSystem, isDataRoot } from '../../storage/index.ts'
 
-/** The last release with ZooKeeper. It and all later ones start on a directory of its format. */
+/**
+ * The last release with ZooKeeper. That release and all later ones start on a directory in its
+ * format.
+ */
 const LAST_WITH_ZOOKEEPER = '3.9'
 
-/** The command, in quotes, that copies a partition. @param state the metadata of its node */
+/**
+ * Returns the command, in quotes, that adopts one partition directory.
+ * @param state the metadata of the partition's node
+ */
 export function adoptPartitionCommand(dir: string, state: MetadataState | undefined): string {
   return commandOf([dir], { 'release-version': releaseOf(state) })
 }
 
-/** The command, in quotes, that makes a log directory to take the place of some. It keeps their ids, which the broker's config has too. */
+/**
+ * Returns the command, in quotes, that makes a new log directory to replace a node's log
+ * directories. It keeps the node id and the cluster id, because the broker's config has them too.
+ */
 export function adoptNodeCommand(fs: FileSystem, roots: readonly string[]): string {
   const { nodeId, clusterId } = logDirectoryAt(fs, roots[0] ?? '').meta ?? {}
   return commandOf(roots, {
@@ -27,6 +40,7 @@ export function adoptNodeCommand(fs: FileSystem, roots: readonly string[]): stri
   })
 }
 
+/** Returns the Kafka release whose format a log directory has, or undefined if no file shows it. */
 function releaseAt(fs: FileSystem, root: string): string | undefined {
   return (
     releaseOf(bestEffort(() => readDamagedMetadata(fs, root))) ??

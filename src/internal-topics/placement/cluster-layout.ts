@@ -6,21 +6,27 @@ import { NodeLayout, type Whereabouts } from './node-layout.ts'
 
 export interface ClusterLayoutOptions {
   readonly fs: FileSystem
-  /** Gives the metadata that counts; undefined if no directory has a metadata log. */
+  /**
+   * Returns the copy of the metadata to use, or undefined if no log directory has a metadata log.
+   */
   readonly choose: () => ChosenMetadata | undefined
-  /** Gives the directory of the best replica of each partition of a topic. */
+  /** Returns the directory of the best replica of each partition of a topic. */
   readonly bestOf: (topic: string) => readonly string[]
 }
 
+/** The copy of the metadata that was chosen among those of a cluster's nodes. */
 export interface ChosenMetadata {
-  /** The log directory. */
+  /** The log directory that holds the copy. */
   readonly dir: string
   readonly metadata: ReadableMetadata
-  /** Sentences on copies that are damaged or have another history. */
+  /** Sentences for the user about the other copies that are damaged or have a different history. */
   readonly notes: readonly string[]
 }
 
-/** The log directories of several nodes, seen as one node without an id that has the newest metadata. */
+/**
+ * The log directories of several nodes of a cluster, presented as a single {@link NodeLayout}. It
+ * has no node id, and uses the newest metadata among them.
+ */
 export class ClusterLayout extends NodeLayout {
   readonly nodeIds: readonly number[]
   readonly bestOf: ClusterLayoutOptions['bestOf']
@@ -52,7 +58,8 @@ export class ClusterLayout extends NodeLayout {
   }
 
   override strayPartitions(): readonly string[] {
-    // The notes on the choice name the replicas that the metadata log does not have.
+    // Only directories with the suffix `-stray` are returned. The notes on the choice of replicas
+    // already name those that the metadata log lacks.
     return super.strayPartitions().filter((name) => name.endsWith(STRAY_FOLDER_SUFFIX))
   }
 
@@ -67,7 +74,10 @@ export class ClusterLayout extends NodeLayout {
   }
 }
 
-/** The log directories of one node, with the metadata of its cluster in the place of its own. */
+/**
+ * The log directories of one node, with the metadata that was chosen for its cluster in place of
+ * its own.
+ */
 export class NodeInCluster extends NodeLayout {
   readonly #cluster: NodeLayout
 

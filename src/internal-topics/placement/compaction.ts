@@ -1,3 +1,7 @@
+/**
+ * Decides whether a topic is compacted, from the evidence that a log directory has: the configs in
+ * the metadata log, the cleaner's checkpoint and the topic's name.
+ */
 import { join } from 'node:path'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -9,22 +13,29 @@ import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /**
  * The modification time of the empty segment with which `adopt` and `mirror` mark a gap that
- * compaction may have left. It tells the mark from an emptied file, and never holds up retention.
+ * compaction may have left. The time distinguishes the mark from a file that was emptied, and is
+ * too old to delay retention.
  */
 export const GAP_MARK_MODIFIED_MS = 0
 
-/** What is known about the cleanup policy of a topic. */
+/** The evidence about a topic's cleanup policy. */
 export interface CleanupFacts extends ConfigLayers {
-  /** The cleaner's checkpoint has a partition of the topic. */
+  /** Whether `cleaner-offset-checkpoint` lists a partition of the topic. */
   readonly wasCleaned: boolean
 }
 
 export interface Compaction {
-  /** The value of `cleanup.policy`, which may have `delete` too. */
+  /** The value of `cleanup.policy`, which may include `delete` too. */
   readonly policy: string
-  /** How it is known if no config of the topic or the cluster says so, as it follows "because". */
+  /**
+   * The evidence, worded to follow "because" in a message. Absent if a config of the topic or the
+   * cluster sets the policy.
+   */
   readonly reason?: string
-  /** Only the name or a single broker suggests it. That is enough to spare the topic, but not to let the cleaner remove records. */
+  /**
+   * Set if only the topic's name or a single broker's default suggests compaction. That is enough
+   * to protect the topic's records, but not to let the cleaner remove any.
+   */
   readonly isGuess?: true
 }
 
@@ -43,29 +54,40 @@ const KNOWN_TOPICS: readonly (readonly [RegExp, Omit<Compaction, 'policy'>])[] =
   [/-changelog$/, { reason: 'it is named like a changelog of Kafka Streams', isGuess: true }],
 ]
 
-/** The one place that decides whether a topic is compacted. Undefined if it is not, or if nothing says so. */
+/**
+ * Decides whether a topic is compacted. All callers ask this function. Returns undefined if the
+ * topic is not compacted, or if there is no evidence.
+ */
 export function compactionOf(topic: string, facts: CleanupFacts): Compaction | undefined {
   const common = commonCompaction(topic, facts)
   const { value: policy, origin } = new TopicConfigs(facts).get('cleanup.policy')
-  // The other replicas do not share the default of one broker, so it may spare records but never gives any up.
+  // The other replicas do not share one broker's default, so that default may protect records, but
+  // never allows their removal.
   if (origin !== 'broker' || !/compact/i.test(policy)) return common
   if (common === undefined) return { policy, reason: "that is its broker's default", isGuess: true }
   return /delete/i.test(policy) ? common : { ...common, policy }
 }
 
+/**
+ * Decides from the evidence that holds for all replicas, which excludes a single broker's default.
+ */
 function commonCompaction(topic: string, facts: CleanupFacts): Compaction | undefined {
   const { configs, wasCleaned } = facts
   const policy = new TopicConfigs({ ...facts, brokerConfigs: undefined }).get(
     'cleanup.policy',
   ).value
   if (policy !== undefined) return /compact/i.test(policy) ? { policy } : undefined
-  // A broker may have a default in its server.properties, which no log directory has.
+  // No known config sets the policy, but a broker's server.properties may, and that is not in a log
+  // directory.
   if (wasCleaned) return { policy: 'compact', reason: 'the log cleaner has worked on it' }
   const known = configs === undefined ? KNOWN_TOPICS.find(([name]) => name.test(topic)) : undefined
   return known && { policy: 'compact', ...known[1] }
 }
 
-/** The topics in the `cleaner-offset-checkpoint` of a log directory. The intact lines of a damaged file count too. */
+/**
+ * Returns the topics in a log directory's `cleaner-offset-checkpoint`. The intact lines of a
+ * damaged file count too.
+ */
 export function cleanedTopics(fs: FileSystem, root: string): ReadonlySet<string> {
   const path = join(root, CLEANER_OFFSET_CHECKPOINT_NAME)
   const text = ifIntact(() => fs.readFile(path, MAX_CHECKPOINT_BYTES).toString()) ?? ''

@@ -1,4 +1,7 @@
-/** The configs with which a topic keeps the records that `append`, `import`, `copy`, `adopt` and `restore` bring to it. */
+/**
+ * Rules for the configs of a topic that receives records from `append`, `import`, `copy`, `adopt`
+ * or `restore`. They keep retention and compaction from removing records unexpectedly.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { TopicConfigs } from './topic-configs.ts'
@@ -6,15 +9,24 @@ import type { TopicConfigs } from './topic-configs.ts'
 export const POLICY = 'cleanup.policy'
 export const RETENTION = ['retention.ms', 'retention.bytes']
 
-/** The configs that turn retention on again. Null stands for the brokers' default. */
+/**
+ * The configs that turn a topic's retention on again after it was turned off. Null stands for the
+ * brokers' default.
+ */
 export type FormerRetention = Readonly<Record<string, string | null>>
 
-/** @param values all configs of the topic, as far as they are known */
+/**
+ * Returns whether the topic's `cleanup.policy`, which is `delete` by default, includes `policy`.
+ * @param values all known configs of the topic
+ */
 export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'): boolean {
   return (values[POLICY] ?? 'delete').toLowerCase().includes(policy)
 }
 
-/** A broker describes numbers, lists and booleans in its own spelling. */
+/**
+ * Returns whether a given value equals the one that a broker describes. A broker has its own
+ * spelling of numbers, lists and booleans.
+ */
 export function isSameConfig(given: string, described: string | undefined): boolean {
   const plain = (text: string): string =>
     text.replace(/\s/g, '').toLowerCase().split(',').sort().join()
@@ -25,9 +37,9 @@ export function isSameConfig(given: string, described: string | undefined): bool
 }
 
 /**
- * The changes after which a topic deletes no records for their age or size.
- * @param values all configs of the topic, as far as they are known
- * @param given the limits that the user has chosen stay
+ * Returns the changes after which a topic deletes no records for their age or size.
+ * @param values all known configs of the topic
+ * @param given the configs that the user has set. A limit among them is not changed.
  */
 export function retentionOff(values: ConfigProperties, given: ConfigProperties): ConfigProperties {
   const names = hasPolicy(values, 'delete') ? RETENTION : []
@@ -38,14 +50,18 @@ export function retentionOff(values: ConfigProperties, given: ConfigProperties):
   )
 }
 
-/** @param own the topic's own configs before the changes of {@link retentionOff} */
+/**
+ * Returns the configs that undo the changes of {@link retentionOff}.
+ * @param own the configs that were set for the topic before those changes
+ */
 export function formerRetention(changes: ConfigProperties, own: ConfigProperties): FormerRetention {
   return Object.fromEntries(Object.keys(changes).map((name) => [name, own[name] ?? null]))
 }
 
 /**
- * The error for changes under which a topic could remove records that it has kept so far; undefined for harmless ones.
- * @param before all configs of the topic, as far as they are known
+ * Returns an error if the changes could make a topic remove records that it has kept so far, or
+ * undefined if they are harmless.
+ * @param before all known configs of the topic
  */
 export function findRemovingChange(
   topic: string,
@@ -73,11 +89,17 @@ export function findRemovingChange(
   )
 }
 
-/** The defaults whose absence lets the cleaner remove more, or makes a broker refuse or stamp records differently. */
+/**
+ * The brokers' defaults that a copy of a topic must carry along. Without them the cleaner could
+ * remove more, or a broker could reject or timestamp records differently.
+ */
 const MISSED_IN_A_COPY =
   /^(min\.compaction\.lag\.ms|delete\.retention\.ms|max\.message\.bytes|message\.timestamp\..*)$/
 
-/** The configs of a topic's copy in another cluster: its own, and those defaults of its brokers that it would miss. */
+/**
+ * Returns the configs for a topic's copy in another cluster: the topic's own, and those defaults of
+ * its brokers that the copy needs.
+ */
 export function configsOfCopy(source: TopicConfigs): ConfigProperties {
   const defaults = source
     .from('broker', 'cluster')
@@ -85,7 +107,8 @@ export function configsOfCopy(source: TopicConfigs): ConfigProperties {
   const configs = Object.fromEntries(
     [...defaults, ...source.from('topic')].map(({ name, value }) => [name, value]),
   )
-  // A topic's own configs must agree with each other. As in Kafka, records stay for the minimum.
+  // A topic's own minimum lag must not exceed its maximum. The minimum wins, as it does in Kafka's
+  // cleaner.
   const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max } = configs
   return Number(min) > Number(max) ? { ...configs, 'max.compaction.lag.ms': min } : configs
 }

@@ -1,3 +1,7 @@
+/**
+ * Identifies log directories by their `meta.properties`, and searches the file system for the other
+ * log directories of a node with several disks (JBOD) when the user has named only some.
+ */
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import {
@@ -12,13 +16,16 @@ import { editDistance } from '../../base/text/edit-distance.ts'
 
 /** One log directory of a node. */
 export interface LogDirectory {
-  /** As it was named; absolute if it was found beside a named one. */
+  /** The path as the user gave it, or an absolute path if the directory was found by the search. */
   readonly path: string
-  /** Undefined if `meta.properties` is missing or damaged. */
+  /** The contents of `meta.properties`, or undefined if that file is missing or damaged. */
   readonly meta: MetaProperties | undefined
 }
 
-/** Disks are mounted as `/data/1`, `/disk1/kafka` or `/mnt/disk1/kafka/data`, so one of the last three names of the path differs. */
+/**
+ * The number of trailing path components that the search varies. Disks are mounted as `/data/1`,
+ * `/disk1/kafka` or `/mnt/disk1/kafka/data`, so one of the last three differs.
+ */
 const SEARCHED_LEVELS = 3
 
 export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
@@ -27,7 +34,11 @@ export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
   return { path, meta }
 }
 
-/** The names of the partition directories in a directory, and of links to such. Where the listing tells what each is, none is examined. */
+/**
+ * Returns the names of the partition directories in a directory, including links to such
+ * directories. An entry is examined only if the listing does not already show that it is a
+ * directory.
+ */
 export function partitionFoldersIn(fs: FileSystem, root: string): string[] {
   const kinds = fs.entries?.(root)
   return Array.from(kinds?.keys() ?? fs.list(root)).filter(
@@ -37,7 +48,10 @@ export function partitionFoldersIn(fs: FileSystem, root: string): string[] {
   )
 }
 
-/** Whether nothing in the `meta.properties` of two log directories speaks against their being of one node. */
+/**
+ * Returns whether two log directories can belong to the same node: their cluster ids and node ids
+ * agree, or one has no readable `meta.properties`.
+ */
 export function mayBeOfOneNode({ meta: a }: LogDirectory, { meta: b }: LogDirectory): boolean {
   return (
     a === undefined || b === undefined || (a.clusterId === b.clusterId && a.nodeId === b.nodeId)
@@ -45,8 +59,9 @@ export function mayBeOfOneNode({ meta: a }: LogDirectory, { meta: b }: LogDirect
 }
 
 /**
- * Finds the other log directories of a node near those that were named: they have its cluster id and node id, and a directory id
- * of their own. If a directory and its copies are found, the one whose path is most like the named one counts.
+ * Finds a node's other log directories near the named ones. They have the same cluster id and node
+ * id, and a directory id of their own. If both a directory and copies of it are found, the one
+ * whose path is most like the named path is taken.
  */
 export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]): LogDirectory[] {
   const known = new Set(named.map(({ meta }) => meta?.directoryId))
@@ -56,7 +71,8 @@ export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]):
     for (const paths of similarPaths(fs, resolve(own.path))) {
       const distance = ({ path }: LogDirectory): number => editDistance(path, resolve(own.path))
       const others = paths
-        // Most neighbours are not Kafka's, and may belong to other users.
+        // Errors are ignored, because most neighbours are not Kafka's and may belong to other
+        // users.
         .flatMap((path) => bestEffort(() => logDirectoryAt(fs, path)) ?? [])
         .filter((other) => other.meta?.directoryId !== undefined && mayBeOfOneNode(own, other))
         .filter(({ meta }) => !known.has(meta?.directoryId))
@@ -70,8 +86,10 @@ export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]):
 }
 
 /**
- * For each of the last names of a path, from the right: the paths that differ from it in that name only. Above the directory
- * itself the names must count disks, as `disk1` and `disk2` or `sdb` and `sdc` do, so that `/backup/kafka` is not taken for a part of `/live/kafka`.
+ * Yields, for each of the last components of a path from the right, the paths that differ only in
+ * that component. Above the directory itself, the names must differ as those of disks do (`disk1`
+ * and `disk2`, `sdb` and `sdc`), so that `/backup/kafka` is not taken for a disk of the node at
+ * `/live/kafka`.
  */
 function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[], void> {
   let varied = path
@@ -88,7 +106,7 @@ function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[
   }
 }
 
-/** A name without its numbers, or without its last letter if it has none. */
+/** Returns a name without its digits, or without its last letter if it has no digits. */
 function stemOf(name: string): string {
   return /\d/.test(name) ? name.replace(/\d+/g, '') : name.slice(0, -1)
 }

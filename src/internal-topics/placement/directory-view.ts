@@ -18,32 +18,42 @@ import {
 } from '../../storage/index.ts'
 import { ifIntact, isFailedRead } from '../../base/machine-failure.ts'
 
-/** Stands for a checkpoint that is missing, empty or damaged. */
+/** The stand-in for a checkpoint that is missing, empty or damaged. */
 const NO_OFFSETS: OffsetLookup = new Map<string, bigint>()
 
 /**
- * The files of a log directory that all its partitions share. A checkpoint has a line for each partition, so a view reads it once,
- * when it is first asked. A damaged one counts as empty, as it does for a broker, but log starts are salvaged. A failed read is
- * thrown only when an offset of that checkpoint is taken, so that it fails no answer that does without the file.
+ * A cached view of the files that all partitions of a log directory share: the offset checkpoints
+ * and the marker of a clean shutdown.
+ *
+ * A checkpoint has a line for each partition, so a view reads it once, on first use. A damaged
+ * checkpoint counts as empty, as it does for a broker, except that log start offsets are salvaged.
+ * A failed read is thrown only when an offset of that checkpoint is used, so that it does not fail
+ * an answer that has no need of the file.
  */
 export class DirectoryView {
   readonly #fs: FileSystem
   readonly #root: string
   readonly #checkpoints = new Map<string, OffsetLookup>()
-  /** Shared with the later views of the directory. */
+  /** The parsed checkpoints by path, shared with the views that {@link renewed} makes. */
   #parsed = new Map<string, { readonly stat: FileStat; readonly offsets: OffsetLookup }>()
-  /** Shared too, because finding a start may take the headers of a whole segment. */
+  /**
+   * The salvaged log start offsets. They are shared with later views too, because finding one may
+   * take the headers of a whole segment.
+   */
   #salvaged: { starts?: OffsetLookup } = {}
   #isDataRoot: boolean | undefined
   #wasClosed: boolean | undefined
 
-  /** @param root absolute */
+  /** @param logDir the absolute path of the log directory */
   constructor(fs: FileSystem, root: string) {
     this.#fs = fs
     this.#root = root
   }
 
-  /** A view of the directory as it is now. It reads only the checkpoints that have changed. */
+  /**
+   * Returns a view of the directory's current state, which reads again only the checkpoints that
+   * have changed.
+   */
   renewed(fs: FileSystem): DirectoryView {
     const view = new DirectoryView(fs, this.#root)
     view.#parsed = this.#parsed
@@ -55,7 +65,10 @@ export class DirectoryView {
     return (this.#isDataRoot ??= isDataRoot(this.#fs, this.#root))
   }
 
-  /** What is recorded about the partition directory of a name; undefined if it belongs to no log directory. */
+  /**
+   * Returns what the shared files record about one partition directory, or undefined if that is not
+   * part of a log directory.
+   */
   stateOf(folder: string): RootState | undefined {
     if (!this.isDataRoot || !belongsToRoot(this.#fs, this.#root, folder)) return undefined
     const name = checkpointedName(folder)
@@ -74,6 +87,7 @@ export class DirectoryView {
     }
   }
 
+  /** Returns the offsets in the checkpoint file of this name. */
   checkpoint(name: string): OffsetLookup {
     try {
       const offsets = this.#checkpoints.get(name) ?? this.#read(join(this.#root, name))
@@ -90,7 +104,10 @@ export class DirectoryView {
     }
   }
 
-  /** The checkpoint of log starts. If it is missing or damaged, each start is salvaged when it is asked for. */
+  /**
+   * Returns the checkpointed log start offsets. If the checkpoint is missing or damaged, each
+   * offset is salvaged when it is looked up.
+   */
   logStarts(): OffsetLookup {
     const stored = this.checkpoint(LOG_START_OFFSET_CHECKPOINT_NAME)
     if (stored !== NO_OFFSETS) return stored
@@ -107,7 +124,10 @@ export class DirectoryView {
     return offsets
   }
 
-  /** A writer replaces a checkpoint by renaming a new file. Files in archives have no inode and never change. */
+  /**
+   * Returns whether a file is unchanged. A writer replaces a checkpoint by renaming a new file,
+   * which changes the inode. Files in archives have no inode and never change.
+   */
   #isSameFile(a: FileStat, b: FileStat): boolean {
     if (a.inode === undefined && !hasMounts(this.#fs)) return false
     return a.inode === b.inode && a.size === b.size && a.mtimeMs === b.mtimeMs

@@ -12,10 +12,12 @@ import {
 import { NodeLayout } from './node-layout.ts'
 
 /**
- * Creates an empty log for each partition of some topics that the metadata of a log directory has and the directory
- * lacks. An adoption that has no source for it, or was taken back, must not make it count as lost.
- * @param names of partitions of those topics. Of Kafka's own topics, which a broker completes, only these are created.
- * @param leftOut partitions that are missing indeed
+ * Creates an empty log for each partition of the given topics that the log directory's metadata
+ * has, but that has no directory. Otherwise a partition for which `adopt` had no source, or whose
+ * adoption was rolled back, would count as lost.
+ * @param names names of partitions, such as `orders-0`, which select the topics. In Kafka's
+ * internal topics, which a broker completes itself, only the named partitions are created.
+ * @param leftOut the partitions that really are missing, and must not be created
  */
 export function keepRegistered(
   fs: FileSystem,

@@ -1,3 +1,11 @@
+/**
+ * Finds the records that a mirror has retired, and words the notes and the `restore` commands for
+ * them. A mirror is a log directory in which the `mirror` command keeps a copy of a cluster.
+ *
+ * Retired records lie outside the mirror's current partitions, so other commands leave them out.
+ * They are either in stray partition directories, or in the log directory of an earlier topic,
+ * which the mirror moved away when a topic of the same name replaced it.
+ */
 import { join } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isUnfinished, readMirrorState } from './mirror-state.ts'
@@ -12,10 +20,13 @@ import {
 } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** The name of a replaced topic's log directory until it is complete. */
+/** The name that a replaced topic's log directory has until it is complete. */
 export const UNFINISHED_TOPIC = 'unfinished'
 
-/** A log directory and its partition directories, with their paths as the user would write them. */
+/**
+ * A log directory and its partition directories, each with its display path: the path as the user
+ * would write it.
+ */
 interface NamedRoot {
   readonly dir: string
   readonly shown: string
@@ -27,16 +38,18 @@ interface NamedRoot {
 
 type TopicFilter = (topic: string) => boolean
 
-/** Records that a mirror keeps outside of its partitions. */
+/** A set of retired records of one topic. */
 export interface SetAsideRecords {
   readonly topic: string
-  /** Says where they are, with the command that restores them. */
+  /** A sentence that says where the records are, with the command that restores them. */
   readonly text: string
 }
 
 /**
- * What a mirror has set aside of the wanted topics.
- * @param takesEarlier the command takes the earlier topics, so they are not named
+ * Returns the retired records of the wanted topics, or nothing if the log directory is not a
+ * mirror.
+ * @param takesEarlier whether the calling command includes the earlier topics itself, so that they
+ * are not listed
  */
 export function setAsideIn(
   fs: FileSystem,
@@ -49,14 +62,17 @@ export function setAsideIn(
   return [...earlier, ...straysIn(fs, root, isWanted)]
 }
 
-/** One short note for all of them, which leaves the commands to `info`. */
+/** Returns one short note for all retired records, which refers to `info` for the commands. */
 export function setAsideNotes(shown: string, all: readonly SetAsideRecords[]): string[] {
   if (all.length === 0) return []
   const names = namesText([...new Set(all.map(({ topic }) => topic))])
   return [`earlier records of ${names} are left out; see "kafkats info ${shellQuoted(shown)}"`]
 }
 
-/** One for each name that had earlier topics. Each is the log directory `NAME/TIME`. */
+/**
+ * Returns one entry for each topic name that has earlier topics. Each earlier topic is a log
+ * directory `NAME/TIME` in the mirror's directory of replaced topics.
+ */
 export function replacedTopicsIn(
   fs: FileSystem,
   root: Omit<NamedRoot, 'partitions'>,
@@ -79,7 +95,10 @@ export function replacedTopicsIn(
     })
 }
 
-/** The log directories of the earlier topics of a name, relative to the mirror, the oldest first. */
+/**
+ * Returns the log directories of the earlier topics of a name, relative to the mirror, oldest
+ * first.
+ */
 export function earlierTopics(fs: FileSystem, root: string, name: string): string[] {
   const parent = join(REPLACED_TOPICS_FOLDER, name)
   return (ifIntact(() => fs.list(join(root, parent))) ?? [])
@@ -88,13 +107,19 @@ export function earlierTopics(fs: FileSystem, root: string, name: string): strin
     .sort()
 }
 
-/** Whether a log directory was set aside because it had missed tombstones, so that it is no earlier topic. */
+/**
+ * Returns whether a retired log directory is a copy that missed tombstones, and not a topic that
+ * the cluster deleted.
+ */
 export function isStaleCopy(fs: FileSystem, dir: string): boolean {
   const state = readMirrorState(fs, dir)?.topics[0]
   return state?.mayLackTombstones === true && state.records !== 'deleted'
 }
 
-/** The command for a log directory that was set aside. No run mends what that lacks, so the command accepts it. */
+/**
+ * Returns the command that restores a retired log directory. No later run of the mirror fills its
+ * gaps, so the command has `--skip-damaged` if it has any.
+ */
 export function earlierRestoreCommand(
   fs: FileSystem,
   dir: string,
@@ -109,7 +134,8 @@ export function earlierRestoreCommand(
 }
 
 /**
- * The command renames the topic, because the cluster has other records under its name.
+ * Returns a `restore` command, in quotes. The command renames the topic, because the cluster has
+ * other records under its name.
  * @param dirs a log directory, or partition directories of the topic
  */
 export function restoreCommand(
@@ -121,7 +147,10 @@ export function restoreCommand(
   return `"kafkats restore ${words.map(shellQuoted).join(' ')} --bootstrap-server HOST:PORT"`
 }
 
-/** One for each set of stray directories that a restore takes together: those of one topic id, and of each partition one. */
+/**
+ * Returns one entry for each set of stray directories that one restore can take. A set has one
+ * topic id, and at most one directory of each partition.
+ */
 function straysIn(fs: FileSystem, root: NamedRoot, isWanted: TopicFilter): SetAsideRecords[] {
   const strays = root.partitions.filter(
     (each) => each.name.endsWith(STRAY_FOLDER_SUFFIX) && isWanted(each.topic),

@@ -1,3 +1,12 @@
+/**
+ * Leases on a mirror, which is a log directory in which the `mirror` command keeps a copy of a
+ * cluster.
+ *
+ * A restore and a running mirror share no lock. Before `restore` changes a cluster, it therefore
+ * writes a lease, a JSON file, into the mirror that it reads. The mirror reads the leases before it
+ * acts on each response, and keeps its copy of the leased topics as it is. File names and messages
+ * call a lease a "hold".
+ */
 import { dirname, join } from 'node:path'
 import {
   diskFileSystem as fs,
@@ -9,10 +18,17 @@ import {
 } from '../../storage/index.ts'
 import { readMirrorFile } from './mirror-state.ts'
 
+/**
+ * The number of days after its last write at which the lease of a restore that is not known to run
+ * lapses.
+ */
 export const HOLD_DAYS = 7
 const HOLD_MS = HOLD_DAYS * 86_400_000
 
-/** The offsets at which a restore has put records into a partition that had them before. They are decimal, for JSON. */
+/**
+ * The offsets at which a restore has written records into a partition that had them before. They
+ * are decimal strings, because they are stored as JSON.
+ */
 export interface RefilledPartition {
   readonly partition: number
   readonly baseOffset: string
@@ -23,17 +39,20 @@ export interface HeldTopic {
   /** The id of the topic in the mirror. */
   readonly topicId: string
   readonly targetName: string
-  /** The restore writes to the topic that the mirror follows under this name. */
+  /** Whether the restore writes to the very topic that the mirror copies under this name. */
   readonly isInPlace: boolean
   readonly refilled: readonly RefilledPartition[]
 }
 
-/** A file in a mirror by which one run of `restore` keeps its source in place. */
+/** The lease of one run of `restore`, as its file stores it. */
 export interface MirrorHold {
   readonly path: string
   /**
-   * `planning` ends with its process. `writing` lasts until this run or a later one has finished, or it lapses.
-   * `finished` tells the mirror of refilled partitions, and the mirror removes it.
+   * The restore's progress:
+   * - `planning`: the lease ends with the restore's process.
+   * - `writing`: the lease lasts until this run or a later one has finished, or until it lapses.
+   * - `finished`: the file only reports the refilled partitions to the mirror, which then removes
+   *   it.
    */
   readonly stage: 'planning' | 'writing' | 'finished'
   readonly owner: LockOwner
@@ -46,7 +65,7 @@ export function holdPath(root: string, id: string): string {
   return join(root, mirrorHoldName(id))
 }
 
-/** The holds on a mirror, and the paths of those that cannot be read. */
+/** Returns the leases on a mirror, and the paths of the lease files that cannot be read. */
 export function readHolds(root: string): { holds: MirrorHold[]; unreadable: string[] } {
   const holds: MirrorHold[] = []
   const unreadable: string[] = []
@@ -69,8 +88,9 @@ function isHold(found: Partial<MirrorHold>): found is MirrorHold {
 }
 
 /**
- * Whether the restore has died before it wrote anything, or was abandoned. Nobody repeats a drill whose cluster is gone,
- * and the death of a process in another container cannot be seen.
+ * Returns whether a lease has lapsed: its restore died before it wrote anything, or has been
+ * abandoned for {@link LEASE_DAYS}. The time limit is needed because a rehearsal whose cluster is
+ * gone is never finished, and the death of a process in another container cannot be seen.
  */
 export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
   const isAlive = isOwnerAlive(owner, path)
@@ -79,7 +99,7 @@ export function hasLapsed({ stage, owner, path }: MirrorHold): boolean {
   return Date.now() - (fs.stat(path)?.mtimeMs ?? Infinity) > HOLD_MS
 }
 
-/** A hold without topics is removed. */
+/** Writes a lease, or removes its file if it has no topics. */
 export function writeHold({ path, ...hold }: MirrorHold): void {
   if (hold.topics.length === 0) {
     fs.remove(path)
@@ -87,7 +107,7 @@ export function writeHold({ path, ...hold }: MirrorHold): void {
   } else replaceFile(fs, path, Buffer.from(`${JSON.stringify(hold)}\n`))
 }
 
-/** Takes topics out of a hold. */
+/** Removes the matching topics from a lease. */
 export function releaseTopics(hold: MirrorHold, isReleased: (topic: HeldTopic) => boolean): void {
   const topics = hold.topics.filter((each) => !isReleased(each))
   if (topics.length < hold.topics.length) writeHold({ ...hold, topics })

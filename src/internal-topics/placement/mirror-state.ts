@@ -1,3 +1,8 @@
+/**
+ * Reads the file in which a mirror records how complete it is, and words the notes on what it
+ * lacks. A mirror is a log directory in which the `mirror` command keeps a copy of a cluster, and a
+ * run is one execution of that command.
+ */
 import { basename, dirname, join, resolve } from 'node:path'
 import {
   type FileSystem,
@@ -8,34 +13,54 @@ import {
 import { ifIntact } from '../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 
-/** What a mirror lacks of one topic. Times are milliseconds since 1970. */
+/** The completeness of one topic in a mirror. Times are milliseconds since 1970. */
 export interface MirroredTopicState {
   readonly topic: string
   /**
-   * How far the last run got. `behind`: not to the end. `refused`: the cluster does not show the topic. `held`: a restore
-   * needs the copy as it is. `deleted`: the cluster no longer has it. `left-out`: `--topic` did not choose it.
+   * The outcome of the last run for this topic:
+   * - `complete`: it reached the end.
+   * - `behind`: it did not reach the end.
+   * - `refused`: the cluster does not show the topic.
+   * - `held`: a restore's lease keeps the copy as it is.
+   * - `deleted`: the cluster no longer has the topic.
+   * - `left-out`: `--topic` did not select it.
    */
   readonly records: 'complete' | 'behind' | 'refused' | 'held' | 'deleted' | 'left-out'
-  /** When the mirror began to copy the topic. */
+  /** The time at which the mirror began to copy the topic, or null if no run has recorded it. */
   readonly startTimestamp: number | null
-  /** When the copy last reached the end of all partitions; null if no run has recorded that. */
+  /**
+   * The time at which the copy last reached the end of all partitions, or null if no run has
+   * recorded that.
+   */
   readonly lastCompleteTimestamp: number | null
-  /** `outdated`: only an earlier run could read them. `unread`: no run could. `unknown`: no run has recorded it. */
+  /**
+   * Whether the topic's configs could be read: by the last run (`read`), only by an earlier run
+   * (`outdated`), or by no run (`unread`). It is `unknown` if no run has recorded this.
+   */
   readonly configs: 'read' | 'outdated' | 'unread' | 'unknown'
-  /** How many replicas the topic had in the cluster; absent if no run has recorded that. */
+  /** The topic's number of replicas in the cluster. Absent if no run has recorded it. */
   readonly replicationFactor?: number
   /**
-   * The cluster may have removed tombstones before they were copied, and no run has compared the keys since; null if some
-   * run has not recorded that.
+   * Whether the cluster may have removed tombstones before they were copied, with no run having
+   * compared the keys since. Null if some run has not recorded this.
    */
   readonly mayLackTombstones: boolean | null
-  /** The only partitions that may lack tombstones; absent if all or none may. */
+  /** The only partitions that may lack tombstones. Absent if all or none may. */
   readonly uncheckedPartitions?: readonly number[]
-  /** The cluster has compacted records before they were copied, but a run has found that no tombstone is missing. */
+  /**
+   * Set if the cluster compacted records before they were copied, but a run has found that no
+   * tombstone is missing.
+   */
   readonly wasCompacted?: true
-  /** When the mirror last found that records, or the whole topic, were deleted before it had caught up, or that it had lost some. */
+  /**
+   * The time at which the mirror last found a gap: the cluster had deleted records, or the whole
+   * topic, before they were copied, or the mirror itself had lost some. Null if it never has.
+   */
   readonly lastGapTimestamp: number | null
-  /** What the mirror has lost from its own files, and could not copy again; absent if there is nothing. */
+  /**
+   * The offsets that the mirror has lost from its own files and could not copy again. Absent if
+   * there are none.
+   */
   readonly lostOffsets?: readonly LostOffsets[]
 }
 
@@ -43,28 +68,33 @@ export interface LostOffsets {
   readonly partition: number
   readonly firstOffset: bigint
   readonly lastOffset: bigint
-  /** When the mirror found the loss. */
+  /** The time at which the mirror found the loss. */
   readonly timestamp: number
 }
 
-/** A loss for which no run has ended with status 3 yet. */
+/** A loss that no run has reported yet by ending with exit status 3. */
 export interface UnreportedLoss {
   readonly topic: string
   readonly message: string
   readonly hint: string
 }
 
-/** What a mirror lacks. Null is unknown, as in the mirror of an earlier release. */
+/**
+ * The completeness of a mirror. Null means unknown, as in a mirror that an earlier release of
+ * kafkats made.
+ */
 export interface MirrorState {
-  /** Whether the last run has reached the end of all chosen topics, and could list the groups. */
+  /** Whether the last run reached the end of all selected topics, and could list the groups. */
   readonly isComplete: boolean | null
-  /** When that was last so, in milliseconds since 1970. */
+  /** The time at which the mirror was last complete, in milliseconds since 1970. */
   readonly lastCompleteTimestamp: number | null
-  /** The groups whose offsets the last run could not read; null if it could not list the groups. */
+  /**
+   * The groups whose offsets the last run could not read, or null if it could not list the groups.
+   */
   readonly unreadGroups: readonly string[] | null
-  /** Nothing is known of a topic that is not listed. */
+  /** The states of the topics. Nothing is known about a topic that is not listed. */
   readonly topics: readonly MirroredTopicState[]
-  /** The first such loss of each topic; absent if there is none. */
+  /** The first unreported loss of each topic. Absent if there is none. */
   readonly unreportedLosses?: readonly UnreportedLoss[]
 }
 
@@ -77,7 +107,10 @@ export const UNKNOWN_STATE: MirrorState = {
 
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
-/** The unchecked fields of one of a mirror's JSON files; undefined if it is missing or damaged. */
+/**
+ * Reads one of a mirror's JSON files, without checking its fields. Returns undefined if the file is
+ * missing or damaged.
+ */
 export function readMirrorFile(fs: FileSystem, path: string): Record<string, unknown> | undefined {
   const text = ifIntact(() => fs.readFile(path, MAX_FILE_BYTES).toString())
   try {
@@ -88,14 +121,20 @@ export function readMirrorFile(fs: FileSystem, path: string): Record<string, unk
   }
 }
 
-/** Undefined unless the log directory is a mirror, or a topic that one has set aside. A damaged file tells nothing. */
+/**
+ * Reads a mirror's state. Returns undefined unless the log directory is a mirror, or an earlier
+ * topic that a mirror has retired. A missing or damaged file gives {@link UNKNOWN_STATE}.
+ */
 export function readMirrorState(fs: FileSystem, root: string): MirrorState | undefined {
   if (!fs.exists(join(root, MIRROR_NAME)) && !isReplacedTopic(root)) return undefined
   const found = readMirrorFile(fs, join(root, MIRROR_STATE_NAME))
   return isState(found) ? { ...found, topics: found.topics.map(withParsedOffsets) } : UNKNOWN_STATE
 }
 
-/** The file has offsets as strings, because a JSON number may not hold them. */
+/**
+ * Converts the lost offsets to bigints. The file stores them as strings, because a JSON number may
+ * be too small for them.
+ */
 function withParsedOffsets(topic: MirroredTopicState): MirroredTopicState {
   const lostOffsets = topic.lostOffsets?.map((each) => ({
     ...each,
@@ -106,8 +145,9 @@ function withParsedOffsets(topic: MirroredTopicState): MirroredTopicState {
 }
 
 /**
- * Whether a log directory is a mirror that may have the only copy of records, of one topic or of any: it was made with
- * `--keep`, or the cluster has deleted the topic.
+ * Returns whether a log directory is a mirror that may have the only copy of records: it was made
+ * with `--keep`, or the cluster has deleted the topic.
+ * @param topic the topic to ask about, or undefined for any topic
  */
 export function keepsDeleted(fs: FileSystem, root: string, topic?: string): boolean {
   const state = readMirrorState(fs, root)
@@ -119,13 +159,19 @@ export function keepsDeleted(fs: FileSystem, root: string, topic?: string): bool
   )
 }
 
-/** Whether a log directory is a mirror that was made without `--internal`, with it, or is no mirror. */
+/**
+ * Returns `internal` for a mirror that was made with `--internal`, `plain` for any other mirror,
+ * and undefined if the log directory is no mirror.
+ */
 export function mirrorKindOf(fs: FileSystem, root: string): 'plain' | 'internal' | undefined {
   const origin = readMirrorFile(fs, join(root, MIRROR_NAME))
   return origin && (origin['internal'] === true ? 'internal' : 'plain')
 }
 
-/** Whether the mirror began to copy a topic, and has never reached its end. Early releases have recorded neither. */
+/**
+ * Returns whether the mirror began to copy a topic and has never reached its end. It is false for
+ * mirrors of early releases, which recorded neither time.
+ */
 export function isUnfinished({
   startTimestamp,
   lastCompleteTimestamp,
@@ -133,7 +179,10 @@ export function isUnfinished({
   return startTimestamp !== null && lastCompleteTimestamp === null
 }
 
-/** Whether a mirror would by its last run have removed the records of a topic that the cluster had deleted at a time. */
+/**
+ * Returns whether records that the cluster deleted at `deletedMs` were past the mirror's `--keep`
+ * time when the topic was last complete, so that the mirror would have removed them too.
+ */
 export function isPastKeeping(
   fs: FileSystem,
   root: string,
@@ -176,17 +225,25 @@ function isState(found: Partial<MirrorState> | undefined): found is MirrorState 
 type IsLost = (topic: string, offsets: LostOffsets) => boolean
 
 export interface LackOptions {
-  /** All by default. */
+  /** The topics to report on. The default is all. */
   readonly topics?: readonly string[] | undefined
-  /** False leaves out the sentences on groups. */
+  /** Whether to include the sentences on groups. The default is true. */
   readonly groups?: boolean | undefined
-  /** False leaves out the sentence on tombstones that may have been missed. */
+  /**
+   * Whether to include the sentence on tombstones that may have been missed. The default is true.
+   */
   readonly tombstones?: boolean | undefined
-  /** Chooses among the recorded losses. Without it the sentences on lacking records are left out. */
+  /**
+   * Selects the recorded losses to report. If it is absent, all sentences on missing records are
+   * left out.
+   */
   readonly isLost?: IsLost | undefined
 }
 
-/** One sentence for each kind of thing that a mirror lacks or may lack; none if it is whole. */
+/**
+ * Returns one sentence for each kind of thing that a mirror lacks or may lack, and none if it is
+ * complete.
+ */
 export function lackNotes(state: MirrorState, options: LackOptions = {}): string[] {
   if (state.isComplete === null) {
     return [
@@ -232,7 +289,10 @@ export function lackNotes(state: MirrorState, options: LackOptions = {}): string
   ]
 }
 
-/** The sentences of {@link lackNotes} on records that the mirror is known to lack. */
+/**
+ * Returns those sentences of {@link mirrorLackNotes} that concern records which the mirror is known
+ * to lack.
+ */
 export function missingRecordNotes(
   topics: readonly MirroredTopicState[],
   isLost: IsLost,
@@ -255,7 +315,10 @@ export function unfinishedText(topics: readonly MirroredTopicState[]): string {
   return `no run of the mirror has reached the end of ${namesOf(topics)}`
 }
 
-/** The state does not tell whether the mirror came too late, or has lost a whole partition. */
+/**
+ * Words the note on gaps. It names no cause, because the state does not record whether the mirror
+ * came too late or has lost a whole partition.
+ */
 export function gapText(topics: readonly MirroredTopicState[]): string {
   return `the mirror lacks records of ${namesOf(topics)} that the cluster has deleted`
 }

@@ -31,15 +31,21 @@ import { DirectoryView } from './directory-view.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 import { unlessRolledBack } from './zookeeper.ts'
 
-/** Where a partition is that the metadata log has, and that the named log directories do not have. */
+/**
+ * The location of a partition that the metadata log has, but that the named log directories lack.
+ */
 export type Whereabouts =
-  /** In a log directory of this node that was not named. `path` is undefined if that directory was not found nearby. */
+  /**
+   * The partition is in a log directory of this node that was not named. `path` is undefined if
+   * that directory was not found nearby.
+   */
   | { readonly kind: 'other-directory'; readonly path: string | undefined }
-  /** This node has no replica of it. */
+  /** This node has no replica of the partition. */
   | { readonly kind: 'other-brokers'; readonly brokers: readonly number[] }
   /**
-   * It belongs in the named directories. `directory` is the one that it is assigned to, if that is known. `isReplaced` says that
-   * it is assigned to a directory whose place a newly formatted one has taken.
+   * The partition should be in the named directories. `directory` is the one that it is assigned
+   * to, if that is known. `isReplaced` says that a newly formatted directory has taken the place of
+   * the assigned one.
    */
   | {
       readonly kind: 'missing'
@@ -47,28 +53,38 @@ export type Whereabouts =
       readonly isReplaced: boolean
     }
 
+/** A partition that the metadata log has, but that the named log directories lack. */
 export interface AbsentPartition extends TopicPartition {
-  /** `topic-partition` */
+  /** The partition's name, such as `orders-0`. */
   readonly name: string
   readonly whereabouts: Whereabouts
-  /** Another broker has a replica of it. */
+  /** Whether another broker has a replica of the partition. */
   readonly hasOtherReplicas: boolean
 }
 
 export interface NodeLayoutOptions {
   readonly fs: FileSystem
-  /** Gives the metadata log of a log directory, for a caller that has read it already or reads it in its own way. */
+  /**
+   * Supplies the metadata state of a log directory, for a caller that has read it already or reads
+   * it in its own way.
+   */
   readonly stateOf?: ((dir: string) => MetadataState | undefined) | undefined
 }
 
 const NO_METADATA: ReadableMetadata = { found: undefined, notes: [], error: undefined }
 
 /**
- * The one place that asks the metadata log where the partitions of a node are, and which configs their topics have. A log
- * directory is often only a part of what there is: a node may have several (JBOD), of which only one holds the metadata log, other
- * brokers have other partitions, and older segments may be in remote storage (see `tiering.ts`).
+ * Answers from the metadata log where a node's partitions are, and which configs their topics have.
+ * All callers ask this class.
  *
- * Everything is read when it is first asked for, and only once. Damaged files count as absent, and a failed read is thrown.
+ * The named directories, which are those that the user gave, are often only a part of the data. A
+ * node may have several log directories (JBOD), of which only one holds the metadata log, so the
+ * others are searched for nearby (internal-topics/placement/directories.ts). Other brokers have
+ * other partitions, and older segments may be in remote storage
+ * (internal-topics/placement/tiering.ts).
+ *
+ * Each file is read on first use, and only once. A damaged file counts as absent, and a failed read
+ * is thrown.
  */
 export class NodeLayout {
   readonly fs: FileSystem
@@ -116,8 +132,9 @@ export class NodeLayout {
   })
 
   /**
-   * The same node by what can still be read of a damaged metadata log. That may be outdated, so it
-   * serves only to spare records.
+   * Returns a layout of the same node that uses what can be salvaged from a damaged metadata log,
+   * or this layout if the log is intact. Salvaged metadata may be outdated, so use it only to
+   * protect records.
    * @internal
    */
   readonly despiteDamage = once((): NodeLayout => {
@@ -129,7 +146,7 @@ export class NodeLayout {
     })
   })
 
-  /** The latest view of a log directory, by its absolute path. */
+  /** Returns the cached view of a log directory's checkpoints, by the directory's absolute path. */
   viewOf(root: string): DirectoryView {
     const view = this.#views.get(root) ?? new DirectoryView(this.fs, root)
     this.#views.set(root, view)
@@ -137,8 +154,8 @@ export class NodeLayout {
   }
 
   /**
-   * {@link viewOf} with what a broker or a repair has changed since.
-   * @param fs may be that of a dry run, whose changes no other view shows
+   * Returns a view like {@link viewOf}, which includes what a broker or a repair has changed since.
+   * @param fs may be the file system of a dry run, whose changes no other view shows
    */
   currentViewOf(root: string, fs = this.fs): DirectoryView {
     const view = this.viewOf(root).renewed(fs)
@@ -146,13 +163,14 @@ export class NodeLayout {
     return view
   }
 
-  /** The names of the partition directories in a log directory. Throws StorageIoError. */
+  /** Returns the names of the partition directories in a log directory. Throws StorageIoError. */
   readonly foldersIn = memoized((root: string): readonly string[] =>
     partitionFoldersIn(this.fs, root),
   )
 
   /**
-   * What dead writers have left of their locks in a log directory; undefined leaves the search to each lock.
+   * Returns the remains of dead writers' locks in a log directory. Undefined means that the search
+   * failed, and that each lock must search for itself.
    * @internal
    */
   readonly lockLeftoversIn = memoized((root: string): readonly string[] | undefined =>
@@ -166,7 +184,7 @@ export class NodeLayout {
     return this.#metadataDir()
   }
 
-  /** The metadata log is in a log directory that was not named. */
+  /** Whether the metadata log is in a log directory that was not named. */
   get isMetadataElsewhere(): boolean {
     return this.metadataDir !== undefined && !this.#paths.includes(this.metadataDir)
   }
@@ -179,23 +197,33 @@ export class NodeLayout {
     return this.#named().find(({ meta }) => meta?.nodeId !== undefined)?.meta?.nodeId
   }
 
-  /** Undefined if the metadata log does not have the topic, or cannot be read. */
+  /**
+   * Returns a topic's state, or undefined if the metadata log lacks the topic or cannot be read.
+   */
   topic(name: string): TopicState | undefined {
     return this.#topics().get(name)
   }
 
-  /** The configs that were set for a topic; undefined as for {@link topic}. */
+  /**
+   * Returns the configs that were set for a topic, or undefined if the metadata log lacks the topic
+   * or cannot be read.
+   */
   configsOf(topic: string): ConfigValues | undefined {
     if (this.topic(topic) === undefined) return this.#formerConfigs?.topicConfigs.get(topic)
     return this.#state()?.topicConfigs.get(topic) ?? new Map()
   }
 
-  /** The configs that hold for a topic on this node, with their origins. Of a topic that is not in the metadata log, only `given` is known. */
+  /**
+   * Returns the configs that apply to a topic on this node, with their origins. For a topic that is
+   * not in the metadata log, only the configs in `given` are known.
+   */
   effectiveConfigsOf(topic: string, given?: ConfigProperties): TopicConfigs {
     return new TopicConfigs({ given, ...(this.configsOf(topic) && this.#layersOf(topic)) })
   }
 
-  /** Undefined if the topic is not compacted, or if nothing says so. */
+  /**
+   * Returns the topic's compaction, or undefined if it is not compacted or there is no evidence.
+   */
   compactionOf(topic: string, given?: ConfigProperties): Compaction | undefined {
     return compactionOf(topic, {
       given,
@@ -204,13 +232,16 @@ export class NodeLayout {
     })
   }
 
-  /** A cleaner's checkpoint has a partition of the topic. Its gaps remain even if the topic is not compacted any more. */
+  /**
+   * Returns whether a cleaner's checkpoint lists a partition of the topic. The cleaner's gaps
+   * remain even if the topic is no longer compacted.
+   */
   wasCleaned(topic: string): boolean {
     return this.#cleaned().has(topic)
   }
 
   /**
-   * Whether the metadata records since the snapshot have ever made the topic compacted.
+   * Returns whether the snapshot or any later metadata record has made the topic compacted.
    * @internal
    */
   wasSetToCompact(topic: string): boolean {
@@ -218,7 +249,7 @@ export class NodeLayout {
   }
 
   /**
-   * The leader epoch since which a partition is known to have its present replicas.
+   * Returns the leader epoch since which a partition is known to have had its present replicas.
    * @internal
    */
   assignmentEpochOf({ topic, partition }: TopicPartition): number | undefined {
@@ -227,7 +258,8 @@ export class NodeLayout {
   }
 
   /**
-   * Whether this node has the only in-sync replica, whose records are therefore all committed.
+   * Returns whether this node has the only in-sync replica, whose records are therefore all
+   * committed.
    * @internal
    */
   isSoleInSync({ topic, partition }: TopicPartition): boolean {
@@ -239,7 +271,8 @@ export class NodeLayout {
   }
 
   /**
-   * Tells the node that the log directories of other nodes of its cluster are named too.
+   * Links this node to the layout of its cluster, when the user has also named log directories of
+   * other nodes.
    * @internal
    */
   join(cluster: NodeLayout): void {
@@ -247,7 +280,8 @@ export class NodeLayout {
   }
 
   /**
-   * The layout that knows most of a topic: that of the joined cluster, unless this node has another topic of that name.
+   * Returns the layout to ask about a topic: that of the cluster from {@link join}, unless there is
+   * none or this node has a different topic of that name.
    * @internal
    */
   withClusterFor(topic: string): NodeLayout {
@@ -257,7 +291,7 @@ export class NodeLayout {
     return own === undefined || own.topicId === cluster.topic(topic)?.topicId ? cluster : this
   }
 
-  /** The names of all topics of the cluster; none without a metadata log. */
+  /** The names of all topics of the cluster. Empty without a metadata log. */
   get topicNames(): readonly string[] {
     return [...this.#topics().keys()]
   }
@@ -268,7 +302,10 @@ export class NodeLayout {
     return isWhole ? [] : this.#near().map(({ path }) => path)
   }
 
-  /** Undefined if a named directory has the partition, or if the metadata log does not know it. */
+  /**
+   * Says where a partition is that the named directories lack. Returns undefined if one of them has
+   * it, or if the metadata log does not know it.
+   */
   absenceOf({ topic, partition }: TopicPartition): AbsentPartition | undefined {
     const name = partitionFolderName(topic, partition)
     if (this.#here().has(name)) return undefined
@@ -284,7 +321,10 @@ export class NodeLayout {
     }
   }
 
-  /** All partitions of the cluster that the named directories do not have, in the order of topics and numbers. */
+  /**
+   * Returns all partitions of the cluster that the named directories lack, sorted by topic and
+   * number.
+   */
   absentPartitions(): readonly AbsentPartition[] {
     return [...this.#topics().values()]
       .flatMap(({ name: topic, partitions }) =>
@@ -294,7 +334,8 @@ export class NodeLayout {
   }
 
   /**
-   * The partitions of the named directories if no metadata log says which others there are; otherwise none.
+   * Returns the partitions in the named directories if there is no readable metadata log, and
+   * otherwise none.
    * @internal
    */
   partitionsWithoutMetadata(): readonly TopicPartition[] {
@@ -303,8 +344,9 @@ export class NodeLayout {
   }
 
   /**
-   * The names of the partition directories that a broker does not serve: it has set them aside, or will at its next start because
-   * the metadata log does not place them on this node.
+   * Returns the names of the partition directories that a broker does not serve. Either it has
+   * renamed them to `-stray`, or it will at its next start, because the metadata log does not place
+   * them on this node.
    *
    * Kafka: LogManager.isStrayReplica
    */
@@ -318,11 +360,12 @@ export class NodeLayout {
     )
   }
 
-  /** The node has registered log directories that were not named. */
+  /** Whether the node has registered log directories that were not named. */
   get hasOtherDirectories(): boolean {
     const registered = this.#registered()
     if (registered.every((id) => this.#namedWith(id) !== undefined)) return false
-    // The only log directory of a node has a new id when its meta.properties was written again.
+    // A single unmatched id may be no other directory: a node's only log directory gets a new id if
+    // its meta.properties is written again.
     return registered.length > 1 || ![...this.#here().keys()].some(isCheckpointedFolder)
   }
 
@@ -332,7 +375,7 @@ export class NodeLayout {
 
   #layersOf(topic: string): ConfigLayers {
     const byBroker = (this.#state() ?? this.#formerConfigs)?.brokerConfigs
-    // Most clusters have no configs for single brokers, so meta.properties is not needed.
+    // Most clusters have no configs for single brokers, and then meta.properties need not be read.
     const nodeId = byBroker?.keys().some((id) => id !== '') === true ? this.nodeId : undefined
     return {
       configs: this.configsOf(topic),
@@ -347,8 +390,9 @@ export class NodeLayout {
   }
 
   /**
-   * Whether the metadata log does not place a replica on this node.
-   * @param topicIdOf gives the topic id in the replica's directory
+   * Returns whether the metadata log does not place this replica on this node. It is false without
+   * a metadata log.
+   * @param topicIdOf returns the topic id in the replica's directory
    * @internal
    */
   isStray({ topic, partition }: TopicPartition, topicIdOf: () => string | undefined): boolean {
@@ -370,7 +414,8 @@ export class NodeLayout {
       const isReplaced = directory === undefined
       return { kind: 'missing', directory: directory ?? replacement.path, isReplaced }
     }
-    // Operators move partition directories between disks by hand, so what is on a disk counts before the assignment.
+    // Operators move partition directories between disks by hand, so a directory on a disk
+    // overrides the recorded assignment.
     const path = this.#nearby().get(name)
     if (path !== undefined) return { kind: 'other-directory', path }
     if (directory !== undefined) return { kind: 'missing', directory, isReplaced: false }
@@ -378,10 +423,13 @@ export class NodeLayout {
     return { kind: 'other-directory', path: assigned?.path }
   }
 
-  /** A named directory that the node never registered, if as many directories were named as it has registered. */
+  /**
+   * Finds a named directory that has replaced a registered one: the node never registered it, and
+   * at least as many directories were named as the node has registered.
+   */
   readonly #replacement = once(() => {
     const registered = this.#registered()
-    // A metadata.log.dir of its own is never registered.
+    // A separate metadata.log.dir is never registered, so it does not count.
     const forData = this.#named().filter(
       ({ path, meta }) =>
         registered.includes(meta?.directoryId ?? '') ||
@@ -392,7 +440,7 @@ export class NodeLayout {
     return forData.find(({ meta }) => !registered.includes(meta?.directoryId ?? ''))
   })
 
-  /** The ids of the log directories that the node had when it last ran. */
+  /** Returns the ids of the log directories that the node had when it last ran. */
   #registered(): readonly string[] {
     return this.#state()?.brokers.get(this.nodeId ?? -1)?.logDirs ?? []
   }
@@ -401,7 +449,10 @@ export class NodeLayout {
     return this.#named().find(({ meta }) => id !== undefined && meta?.directoryId === id)
   }
 
-  /** The log directory of each partition. A replica that moves in counts, one that was deleted or set aside does not. */
+  /**
+   * Maps the name of each partition in these log directories to its log directory. A `-future`
+   * replica counts, but a deleted or stray one does not.
+   */
   #partitionsIn(directories: readonly LogDirectory[]): ReadonlyMap<string, string> {
     const found = new Map<string, string>()
     for (const { path } of directories) {
@@ -419,15 +470,21 @@ export class NodeLayout {
   }
 }
 
-/** Gives the node of a log directory, by its absolute path. */
+/** Returns the layout of a log directory's node, by the directory's absolute path. */
 export type NodeLookup = (root: string) => NodeLayout
 
-/** One layout for each log directory, so that partitions that are named one by one share its checkpoints and its metadata. */
+/**
+ * Returns a lookup that makes one layout for each log directory, so that partitions that are named
+ * one by one share its checkpoints and its metadata.
+ */
 export function nodeLookup(fs: FileSystem): NodeLookup {
   return memoized((root) => new NodeLayout([root], { fs }))
 }
 
-/** A failed read is remembered and thrown again, so that thousands of partitions do not each read the metadata log up to it. */
+/**
+ * Wraps `compute` so that it runs once. A failed read is remembered and thrown again, so that
+ * thousands of partitions do not each read the metadata log up to the failure.
+ */
 function once<T>(compute: () => T): () => T {
   let computed: { readonly value: T } | undefined
   let failure: Error | undefined

@@ -5,13 +5,17 @@ import { basename } from 'node:path'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
 import { byTopicAndNumber } from '../internal-topics.ts'
 
-/** The sentences with which commands and the broker say what a log directory does not hold. */
+/**
+ * Words the notes in which commands and the broker tell the user what a log directory does not
+ * hold: partitions that are elsewhere or missing, and offsets in remote storage.
+ */
 
 const MAX_NAMED = 8
 
 /**
- * Such as `orders-1, orders-3 and prices-0`; of a long list the first ones, and how many more there are.
- * @param count of the whole list, if `names` is only its beginning
+ * Joins names as in `orders-1, orders-3 and prices-0`. A long list is cut to its first names and
+ * the number of the rest.
+ * @param count the length of the whole list, if `names` is only its beginning
  */
 export function namesText(names: readonly string[], count = names.length): string {
   const more = count - MAX_NAMED
@@ -19,7 +23,7 @@ export function namesText(names: readonly string[], count = names.length): strin
   return shown.length < 2 ? shown.join('') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
 }
 
-/** Where an absent partition is, as it follows "is" or "are". */
+/** Words the location of an absent partition, to follow "is" or "are". */
 export function whereaboutsText(whereabouts: Whereabouts): string {
   switch (whereabouts.kind) {
     case 'other-directory':
@@ -35,7 +39,7 @@ export function whereaboutsText(whereabouts: Whereabouts): string {
   }
 }
 
-/** One sentence for each place in which absent partitions are. */
+/** Returns one sentence for each location of absent partitions. */
 export function absenceNotes(absent: readonly AbsentPartition[]): readonly string[] {
   const byPlace = new Map<string, string[]>()
   for (const { name, whereabouts } of absent) {
@@ -50,7 +54,10 @@ export function absenceNotes(absent: readonly AbsentPartition[]): readonly strin
   })
 }
 
-/** A sentence on the gaps in the numbers of some partitions; none without a gap. Kafka numbers those of a topic from 0. */
+/**
+ * Returns a sentence on the partitions that the gaps in these partitions' numbers imply, or none if
+ * there is no gap. Kafka numbers a topic's partitions from 0.
+ */
 export function gapNotes(partitions: readonly TopicPartition[]): readonly string[] {
   const names: string[] = []
   let count = 0
@@ -69,7 +76,7 @@ export function gapNotes(partitions: readonly TopicPartition[]): readonly string
   ]
 }
 
-/** A sentence on the stray partitions of a node; none if it has none. */
+/** Returns a sentence on the stray partitions of a node, or none if it has none. */
 function strayNotes(node: NodeLayout): readonly string[] {
   const names = node.strayPartitions()
   if (names.length === 0) return []
@@ -79,7 +86,7 @@ function strayNotes(node: NodeLayout): readonly string[] {
   ]
 }
 
-/** Such as `offsets 0 to 439 of orders-0 are only in remote storage`. */
+/** Returns a text such as `offsets 0 to 439 of orders-0 are only in remote storage`. */
 export function remoteOffsetsText(name: string, tiering: Tiering): string {
   const { logStartOffset: first, localLogStartOffset, isCertain } = tiering
   const last = localLogStartOffset - 1n
@@ -88,10 +95,13 @@ export function remoteOffsetsText(name: string, tiering: Tiering): string {
   return `${offsets} of ${name} ${are} ${isCertain ? '' : 'probably '}only in remote storage`
 }
 
-/** What to do to get the records that are only in remote storage. */
+/** The hint that says how to get the records that are only in remote storage. */
 export const REMOTE_HINT = '--remote LOCATION reads the remote records from their bucket'
 
-/** What the named log directories of a node lack, and what they have that Kafka does not serve, one sentence each. */
+/**
+ * Returns the sentences on what a node's named log directories lack, and on what they hold that
+ * Kafka does not serve.
+ */
 export function placementNotes(node: NodeLayout): readonly string[] {
   return [
     ...absenceNotes(node.absentPartitions()),
@@ -101,8 +111,9 @@ export function placementNotes(node: NodeLayout): readonly string[] {
 }
 
 /**
- * One sentence on the offsets of partitions that are only in remote storage; none if there are no such offsets.
- * @param outcome what becomes of them, such as `are left out`
+ * Returns one sentence on the offsets of these partitions that are only in remote storage, or none
+ * if there are no such offsets.
+ * @param outcome what the command does with those records, such as `are left out`
  */
 export function remoteNotes(
   partitions: readonly { readonly node: NodeLayout | undefined; readonly dir: string }[],

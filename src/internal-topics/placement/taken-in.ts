@@ -1,12 +1,21 @@
-/** Which logs that its metadata lacks a single node of kafkats makes topics of. Kafka renames all of them as strays. */
+/**
+ * Decides what a single kafkats broker does with a partition directory that its metadata does not
+ * list. It registers some as topics, whereas Kafka renames all of them to `-stray`.
+ */
 import { isValidTopicName, type TopicPartition } from '../../storage/index.ts'
 import { isKafkasOwn } from '../internal-topics.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
-/** A partition number beyond it is taken for the name of a directory that is not a partition. */
+/**
+ * The highest partition number that is registered. A directory with a higher number is assumed not
+ * to be a partition.
+ */
 export const MAX_PARTITION = 99_999
 
-/** A log with a topic id belongs to a topic of another cluster, or to a deleted one. */
+/**
+ * Returns whether the broker registers an unlisted log as a partition of a topic. A log with a
+ * topic id is never registered, because it belongs to another cluster's topic or to a deleted one.
+ */
 export function isTakenIn(
   { topic, partition }: TopicPartition,
   topicId: string | undefined,
@@ -19,7 +28,10 @@ export function isTakenIn(
   )
 }
 
-/** Whether the last broker on a directory was Kafka. A single node of kafkats registers without listeners. */
+/**
+ * Returns whether the last broker on a log directory was Kafka. A single kafkats broker registers
+ * without listeners.
+ */
 export function wasRunByKafka(state: MetadataState | undefined, nodeId: number): boolean {
   return (state?.brokers.get(nodeId)?.endPoints.length ?? 0) > 0
 }

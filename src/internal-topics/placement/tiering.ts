@@ -1,3 +1,7 @@
+/**
+ * Decides from a log directory's files whether a partition uses tiered storage (KIP-405), and which
+ * of its offsets are only in remote storage.
+ */
 import { basename, dirname, resolve } from 'node:path'
 import {
   checkpointedName,
@@ -10,25 +14,28 @@ import type { ConfigValues } from '../metadata/image.ts'
 import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from './node-layout.ts'
 
-/** The two starts of a partition with tiered storage (KIP-405). The offsets from the first up to the second are only in remote storage. */
+/**
+ * The two start offsets of a tiered partition. The offsets from `logStartOffset` up to, but
+ * excluding, `localLogStartOffset` are only in remote storage.
+ */
 export interface Tiering {
   /** The first offset that a consumer may read. */
   readonly logStartOffset: bigint
-  /** The first of them that is on this disk. */
+  /** The first readable offset that is on this disk. */
   readonly localLogStartOffset: bigint
-  /** False if no metadata log says so, and only the checkpoints suggest it. */
+  /** Whether the metadata log confirms the tiering. If false, only the checkpoints suggest it. */
   readonly isCertain: boolean
 }
 
-/** Whether Kafka keeps older segments of a topic with these configs in remote storage. */
+/** Returns whether Kafka keeps older segments of a topic with these configs in remote storage. */
 export function isTiered(configs: ConfigValues | undefined): boolean {
   return configs?.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
 }
 
 /**
- * Undefined for a partition without tiered storage.
+ * Returns the start offsets of a tiered partition, or undefined if the partition is not tiered.
  *
- * @param node of the log directory that `dir` is in; undefined if it is in none
+ * @param node the layout of the log directory that holds `dir`, or undefined if `dir` is in none
  */
 export function tieringOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
   const starts = node && startsOf(node, dir, firstBaseOf(node, dir))
@@ -36,10 +43,11 @@ export function tieringOf(node: NodeLayout | undefined, dir: string): Tiering | 
 }
 
 /**
- * Like {@link tieringOf}, but undefined also if all offsets are on this disk. It reads the metadata log only for a partition whose
- * checkpoints reach back below its first segment, so a command that reads one ordinary partition does not pay for it.
+ * Works like {@link tieringOf}, but also returns undefined if all offsets are on this disk. It
+ * reads the metadata log only if the checkpoints reach below the first segment, so a command that
+ * reads one ordinary partition does not pay for that.
  *
- * @param firstBase of the first segment, from a caller that has listed the directory
+ * @param firstBase the base offset of the first segment, if the caller has listed the directory
  */
 export function remoteOffsetsOf(
   node: NodeLayout | undefined,
@@ -55,11 +63,15 @@ export function remoteOffsetsOf(
   return decide(node, starts)
 }
 
+/** The start of a partition according to each of its files. */
 interface Starts {
   readonly topic: string
-  /** From `log-start-offset-checkpoint`. Kafka always writes it for a tiered partition, for others only if it is above the first base. */
+  /**
+   * The offset in `log-start-offset-checkpoint`. Kafka always writes it for a tiered partition, and
+   * for others only if it is above the first segment's base offset.
+   */
   readonly checkpoint: bigint | undefined
-  /** From `leader-epoch-checkpoint`, which reaches back to the log start. */
+  /** Reads the first offset in `leader-epoch-checkpoint`, which reaches back to the log start. */
   readonly firstEpochStart: () => bigint | undefined
   readonly firstBase: bigint
 }
@@ -85,18 +97,26 @@ function startsOf(node: NodeLayout, dir: string, firstBase: bigint): Starts | un
   }
 }
 
-/** Kafka: LogLoader.load, LogManager.checkpointLogStartOffsetsInDir */
+/**
+ * Decides by the topic's configs if they are known, and otherwise by the checkpoints.
+ *
+ * Kafka: LogLoader.load, LogManager.checkpointLogStartOffsetsInDir
+ */
 function decide(node: NodeLayout, starts: Starts): Tiering | undefined {
   const { topic, checkpoint, firstEpochStart, firstBase } = starts
   const configs = node.configsOf(topic)
-  // After a crash the checkpoint of an ordinary partition may be stale, but retention has cut its leader epochs at once.
+  // Both files must reach below the first segment. After a crash an ordinary partition's checkpoint
+  // may be stale, but retention truncates the leader epochs at once.
   const isSuggested = (): boolean =>
     (checkpoint ?? firstBase) < firstBase && (firstEpochStart() ?? firstBase) < firstBase
   if (configs === undefined ? !isSuggested() : !isTiered(configs)) return undefined
   return tieringAt(checkpoint, firstBase, configs !== undefined)
 }
 
-/** The starts of a partition that counts as tiered, from its checkpointed log start and the base offset of its first segment. */
+/**
+ * Returns the start offsets of a partition that counts as tiered, from its checkpointed log start
+ * offset and the base offset of its first segment.
+ */
 export function tieringAt(
   checkpoint: bigint | undefined,
   firstBase: bigint,

@@ -2,7 +2,10 @@ import type { ConfigProperties } from '../../storage/index.ts'
 import type { ConfigValues } from '../metadata/image.ts'
 import { TOPIC_CONFIGS } from '../configs/topic-config-table.ts'
 
-/** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
+/**
+ * Maps each broker setting to the topic setting whose default it is. Kafka:
+ * server/config/ServerTopicConfigSynonyms.java
+ */
 export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = Object.fromEntries(
   [...TOPIC_CONFIGS].flatMap(
     ([
@@ -14,31 +17,37 @@ export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = Object.fromEntri
   ),
 )
 
-/** Where the configs of a topic are set, with the strongest first. */
+/** The places where a topic's configs are set, from the highest precedence to the lowest. */
 export interface ConfigLayers {
   /** The configs that the user gave. */
   readonly given?: ConfigProperties | undefined
-  /** Those of the topic in the metadata log; undefined if that does not have the topic. */
+  /** The topic's own configs in the metadata log, or undefined if that lacks the topic. */
   readonly configs?: ConfigValues | undefined
   /** The dynamic configs of the broker that has the log. */
   readonly brokerConfigs?: ConfigValues | undefined
-  /** The dynamic configs of all brokers. */
+  /** The dynamic configs that are the default for all brokers. */
   readonly clusterConfigs?: ConfigValues | undefined
 }
 
 export interface KnownConfig {
-  /** The name that the config has for a topic. */
+  /** The config's name as a topic setting, even if a broker setting supplied the value. */
   readonly name: string
   readonly value: string
   readonly origin: 'given' | 'topic' | 'broker' | 'cluster'
 }
 
-/** A broker takes an unknown config from its `server.properties`, which no log directory has, or else from Kafka's defaults. */
+/**
+ * A config's value and origin. It is unknown if no layer sets it: a broker then takes it from its
+ * `server.properties`, which is not in a log directory, or else from Kafka's defaults.
+ */
 export type EffectiveConfig =
   | KnownConfig
   | { readonly value: undefined; readonly origin: 'unknown' }
 
-/** The one place that decides which value of a config holds for a topic. Kafka: server/DynamicBrokerConfig.scala */
+/**
+ * Decides which value of each config applies to a topic. All callers ask this class. Kafka:
+ * server/DynamicBrokerConfig.scala
+ */
 export class TopicConfigs {
   readonly #known = new Map<string, KnownConfig>()
 
@@ -59,13 +68,15 @@ export class TopicConfigs {
     return this.#known.get(name) ?? { value: undefined, origin: 'unknown' }
   }
 
-  /** The effective configs that have one of these origins. */
+  /** Returns the effective configs that have one of these origins. */
   from(...origins: readonly KnownConfig['origin'][]): readonly KnownConfig[] {
     return [...this.#known.values()].filter(({ origin }) => origins.includes(origin))
   }
 }
 
-/** The defaults for topics among the configs of a broker, by the names that they have for a topic. */
+/**
+ * Returns the defaults for topics among a broker's configs, under the names of the topic settings.
+ */
 export function topicDefaultsIn(values: ConfigValues | undefined): ConfigProperties {
   const defaults: Record<string, string> = {}
   for (const [name, topicName] of Object.entries(TOPIC_SYNONYMS)) {
@@ -75,6 +86,7 @@ export function topicDefaultsIn(values: ConfigValues | undefined): ConfigPropert
   return defaults
 }
 
+/** Returns a text such as `the cluster's default retention.ms=1000`. */
 export function defaultText({ name, value, origin }: KnownConfig): string {
   return `the ${origin}'s default ${name}=${value}`
 }

@@ -1,3 +1,7 @@
+/**
+ * Decides whether a log directory belongs to a broker that uses ZooKeeper or KRaft, and detects a
+ * metadata log that is left from a rolled-back migration to KRaft.
+ */
 import { join } from 'node:path'
 import {
   CLEAN_SHUTDOWN_NAME,
@@ -17,27 +21,34 @@ import { directoriesNear, logDirectoryAt, partitionFoldersIn } from './directori
 import { BOOTSTRAP_NAME, METADATA_FOLDER } from '../metadata/log.ts'
 
 const MAX_MARKER_BYTES = 4096
-/** A repair asks for the mode once for each partition, so the answer must not look at all of them. */
+/**
+ * The number of partitions that are checked for a topic id. A repair asks for the mode once for
+ * each partition, so the answer must not look at all of them.
+ */
 const SAMPLED_PARTITIONS = 8
 
-/** Where a broker takes its metadata from. It is `unknown` if `meta.properties` is lost, and no other file tells. */
+/**
+ * The source of a broker's metadata. It is `unknown` if `meta.properties` is lost and no other file
+ * shows it.
+ */
 export type MetadataMode = 'zookeeper' | 'kraft' | 'unknown'
 
 interface ModeFacts {
-  /** Other log directories of the node. */
+  /** The node's other log directories. */
   readonly beside?: readonly string[] | undefined
-  /** By default what can be read of the node's metadata log. */
+  /** The node's metadata. By default it is salvaged from the node's metadata log. */
   readonly state?: MetadataState | undefined
 }
 
 /**
- * Decides whether a log directory is ZooKeeper's or KRaft's. A migration to KRaft gives a broker a metadata log, which stays after
- * a rollback. Its `meta.properties` keeps version 0 even after the migration, so its registration decides.
+ * Decides whether a log directory belongs to a broker with ZooKeeper or with KRaft. A migration to
+ * KRaft gives a broker a metadata log, which stays after a rollback. Its `meta.properties` keeps
+ * version 0 even after the migration, so its registration decides.
  *
  * The first of these rules that applies to the node's log directories gives the answer:
  *
  * 1. Version 1 of `meta.properties` means KRaft.
- * 2. The broker's registration in a metadata log tells whether it still uses ZooKeeper.
+ * 2. The broker's registration in a metadata log says whether it still uses ZooKeeper.
  * 3. Version 0 means ZooKeeper.
  * 4. A metadata log or `bootstrap.checkpoint` means KRaft.
  * 5. In `.kafka_cleanshutdown`, the broker epoch -1 means ZooKeeper, and any other KRaft.
@@ -70,12 +81,15 @@ export function metadataModeOf(
   return stoppedBy(fs, root) ?? (lacksTopicIds(fs, root) ? 'zookeeper' : 'unknown')
 }
 
-/** Whether {@link metadataModeOf} is known to be `zookeeper`. */
+/** Returns whether {@link metadataModeOf} is known to be `zookeeper`. */
 export function isOfZooKeeper(fs: FileSystem, root: string, state?: MetadataState): boolean {
   return metadataModeOf(fs, root, { state }) === 'zookeeper'
 }
 
-/** Even a damaged `meta.properties` may show who wrote it, because the two versions have other names for the node's id. */
+/**
+ * Returns the mode that `meta.properties` shows. Even a damaged file may show it, because the two
+ * versions have different names for the node's id.
+ */
 function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
   if (!has(fs, root, META_PROPERTIES_NAME)) return undefined
   const properties = ifIntact(() => readProperties(fs, join(root, META_PROPERTIES_NAME)))
@@ -85,7 +99,10 @@ function formattedFor(fs: FileSystem, root: string): MetadataMode | undefined {
   return version === '1' || properties.has('node.id') ? 'kraft' : undefined
 }
 
-/** A broker with ZooKeeper writes the broker epoch -1 into the marker of a clean stop. Older releases of both kinds leave it empty. */
+/**
+ * Returns the mode that the marker of a clean shutdown shows. A broker with ZooKeeper writes the
+ * broker epoch -1 into it. Older releases of both kinds leave it empty, which gives undefined.
+ */
 export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefined {
   const marker = ifIntact(() => fs.readFile(join(root, CLEAN_SHUTDOWN_NAME), MAX_MARKER_BYTES))
   const epoch = /"brokerEpoch":(-?\d+)/.exec(marker?.toString() ?? '')?.[1]
@@ -93,7 +110,9 @@ export function stoppedBy(fs: FileSystem, root: string): MetadataMode | undefine
   return epoch === '-1' ? 'zookeeper' : 'kraft'
 }
 
-/** KRaft gives every partition a topic id. */
+/**
+ * Returns whether the first few partitions all lack a topic id. KRaft gives every partition one.
+ */
 function lacksTopicIds(fs: FileSystem, root: string): boolean {
   const names =
     ifIntact(() => partitionFoldersIn(fs, root))
@@ -109,8 +128,13 @@ function has(fs: FileSystem, root: string, name: string): boolean {
 }
 
 /**
- * The metadata log mirrors ZooKeeper during a migration, so readers can use it. They cannot once a broker of ZooKeeper has a
- * partition that the log never had. Only the configs of the brokers and of the remaining topics are kept then, because Kafka's defaults might remove more.
+ * Returns the metadata unchanged, unless it is outdated because a migration to KRaft was rolled
+ * back.
+ *
+ * During a migration the metadata log mirrors ZooKeeper, so readers can use it. It is outdated once
+ * a ZooKeeper broker has a partition that the log never had. The result then has only a note and
+ * the configs of the brokers and of the remaining topics, because Kafka's defaults might remove
+ * more records.
  */
 export function unlessRolledBack(
   metadata: ReadableMetadata,

@@ -1,6 +1,9 @@
 import { isRecord } from '../../schema-types/is-record.ts'
 
-/** What users say about a schema. It is part of the schema's identity and of its GUID. */
+/**
+ * The metadata that users attach to a schema in a schema registry. It is part of the schema's
+ * identity and of its GUID.
+ */
 export interface Metadata {
   readonly tags?: Readonly<Record<string, readonly string[]>> | undefined
   readonly properties?: Readonly<Record<string, string>> | undefined
@@ -8,7 +11,8 @@ export interface Metadata {
 }
 
 /**
- * The metadata with sorted members and without empty ones; undefined if it is empty or malformed.
+ * Normalizes metadata: sorts its members and drops the empty ones. Returns undefined if the value
+ * is empty or malformed.
  */
 export function metadataOf(value: unknown): Metadata | undefined {
   if (!isRecord(value)) return undefined
@@ -29,7 +33,7 @@ export function metadataOf(value: unknown): Metadata | undefined {
   return members.length > 0 ? Object.fromEntries(members) : undefined
 }
 
-/** What metadata adds to the MD5 of its schema in Confluent's registry. */
+/** Returns the text that Confluent's registry adds to the MD5 of a schema for its metadata. */
 export function hashedText({ tags = {}, properties = {}, sensitive = [] }: Metadata): string {
   return ['\x01', sortedEntries(tags), sortedEntries(properties), sensitive].flat(3).join('')
 }

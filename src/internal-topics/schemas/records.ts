@@ -1,15 +1,17 @@
 /**
- * The records of `_schemas`. Keys and values are JSON, and a tombstone removes its entry.
+ * Encodes and decodes the records of `_schemas`, the topic in which a schema registry keeps its
+ * state. Keys and values are JSON, and a tombstone removes its entry.
  *
- *   keytype         rest of the key            value
- *   SCHEMA          subject, version, magic 1  subject, version, id, schemaType, references, metadata, schema, deleted
- *   DELETE_SUBJECT  subject, magic 0           subject, version: the versions up to this one are deleted softly
- *   CONFIG          subject, magic 0           subject, compatibilityLevel, normalize, validateNewSchemas
- *   MODE            subject, magic 0           subject, mode
- *   CONTEXT         tenant, context, magic 0   tenant, context
- *   NOOP            magic 0                    highestIds by context; other registries ignore the value
+ *    keytype         rest of the key            value
+ *    SCHEMA          subject, version, magic 1  subject, version, id, schemaType, references, metadata, schema, deleted
+ *    DELETE_SUBJECT  subject, magic 0           subject, version: the versions up to this one are soft-deleted
+ *    CONFIG          subject, magic 0           subject, compatibilityLevel, normalize, validateNewSchemas
+ *    MODE            subject, magic 0           subject, mode
+ *    CONTEXT         tenant, context, magic 0   tenant, context
+ *    NOOP            magic 0                    highestIds by context; other registries ignore the value
  *
- * The global config and mode have no subject. Compaction compares the bytes of keys, so their members are written in this order.
+ * The global config and mode have no subject. Compaction compares the bytes of keys, so their
+ * members are written in this order.
  */
 import { createHash } from 'node:crypto'
 import { uuidText } from '../../base/bytes/uuid.ts'
@@ -28,10 +30,10 @@ export interface SchemasRecord {
   readonly value: string | null
 }
 
-/** All that can be read of a topic that does not change. */
+/** All readable records of a `_schemas` topic that does not change. */
 export interface SchemasSnapshot {
   readonly records: readonly SchemasRecord[]
-  /** Why records are missing. */
+  /** The reason why records are missing, or undefined if none are. */
   readonly damage: string | undefined
 }
 
@@ -45,7 +47,10 @@ export interface StoredSchema extends RegisteredSchema {
   readonly metadata?: unknown
   readonly ruleSet?: unknown
   readonly deleted?: boolean | undefined
-  /** It was deleted by a test's reset, so clients may still have its number cached for their references. */
+  /**
+   * Whether a test's reset of the registry deleted this version. Clients may still have its number
+   * cached for their references.
+   */
   readonly reset?: boolean | undefined
 }
 
@@ -53,21 +58,27 @@ export interface StoredSchema extends RegisteredSchema {
 export type Setting = Readonly<Record<string, unknown>>
 export type SettingType = 'CONFIG' | 'MODE'
 
-/** What a record says. The subject of a global setting is empty. */
+/** The change that one record makes. The subject of a global setting is empty. */
 export type SchemasChange =
   | { readonly type: 'SCHEMA'; readonly schema: StoredSchema }
   | {
       readonly type: 'TOMBSTONE' | 'DELETE_SUBJECT'
       readonly subject: string
       readonly version: number
-      /** A test's reset has deleted the versions. Other registries ignore this member. */
+      /**
+       * Whether a test's reset of the registry deleted the versions. Other registries ignore this
+       * member.
+       */
       readonly reset?: boolean | undefined
     }
   | { readonly type: SettingType; readonly subject: string; readonly setting: Setting | undefined }
   | { readonly type: 'CONTEXT'; readonly context: string; readonly exists: boolean }
   | { readonly type: 'NOOP'; readonly highestIds: Setting }
 
-/** Undefined for a record that changes nothing here. Karapace's tombstones are empty, and its global keys have a null subject. */
+/**
+ * Decodes a record, or returns undefined if it changes nothing that kafkats keeps. It also reads
+ * the records of Karapace, whose tombstones are empty and whose global keys have a null subject.
+ */
 export function readChange(record: SchemasRecord): SchemasChange | undefined {
   const [key = {}, value] = [objectIn(record.key), objectIn(record.value)]
   // A restore with the console tools turns a tombstone into the text `null`.
@@ -122,8 +133,9 @@ export function writeChange(change: SchemasChange): SchemasRecord {
 }
 
 /**
- * A GUID is the MD5 of a schema, its references and its metadata. With rules it is right only if it
- * is stored.
+ * Returns a schema's GUID: the stored one, or else the MD5 of the schema, its references and its
+ * metadata. Rules are not hashed here, so a schema with rules gets the right GUID only if that is
+ * stored.
  */
 export function guidOf({
   md5,
@@ -159,7 +171,7 @@ function objectIn(text: string | null): Record<string, unknown> | undefined {
     const value: unknown = JSON.parse(text || 'null')
     return isRecord(value) ? value : undefined
   } catch {
-    // Any producer can write to the topic, and registries skip what is not theirs.
+    // Any producer can write to the topic, and registries skip records that are not theirs.
     return undefined
   }
 }

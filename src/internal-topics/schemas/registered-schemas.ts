@@ -1,10 +1,13 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
-/** A schema as a registry gives it out, and as its topic `_schemas` holds it. */
+/** A schema as a schema registry returns it, and as its topic `_schemas` stores it. */
 export interface RegisteredSchema {
   readonly schema: string
-  /** With its context, as in `:.staging:orders-value`. Older registries leave it out when they are asked for an id. */
+  /**
+   * The subject with its context, as in `:.staging:orders-value`. Older registries leave it out
+   * when they are asked for an id.
+   */
   readonly subject?: string | undefined
   readonly schemaType?: string | undefined
   readonly references?: readonly SchemaReference[] | null | undefined
@@ -18,7 +21,10 @@ export interface SchemaReference {
 
 export const MAX_REFERENCES = 1000
 
-/** The prefix of a subject that names its context; empty for the default context. */
+/**
+ * Returns the prefix of a subject that names its context, such as `:.staging:`, or '' for the
+ * default context.
+ */
 export function contextOf(subject: string): string {
   const [prefix = ''] = /^:\.[^:]*:/.exec(subject) ?? []
   return prefix === ':.:' ? '' : prefix
@@ -28,20 +34,24 @@ export function withoutContext(subject: string): string {
   return subject.replace(/^:\.[^:]*:/, '')
 }
 
-/** A subject as it is stored. One that names no context is in the given one. */
+/**
+ * Returns a subject in its stored form, with the prefix of its context. A subject that names no
+ * context gets `context`.
+ */
 export function qualified(subject: string, context = ''): string {
   const name = withoutContext(subject)
   return (name === subject ? context : contextOf(subject)) + name
 }
 
-/** The name of the context with this prefix, such as `.staging`. */
+/** Returns the name of the context with this prefix, such as `.staging`. */
 export function contextName(context: string): string {
   return context.slice(1, -1) || '.'
 }
 
 /**
- * A schema with all that it refers to. A reference without a context is in the context of the schema that has it.
- * @param versionOf is called once for each version of a subject
+ * Resolves a schema's references, recursively. A reference without a context is in the context of
+ * the referring schema.
+ * @param versionOf fetches a version of a subject. It is called once for each.
  */
 export function withReferences(
   registered: RegisteredSchema,

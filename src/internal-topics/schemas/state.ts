@@ -10,8 +10,9 @@ import {
 import { contextOf, qualified, withoutContext } from './registered-schemas.ts'
 
 /**
- * What the records of `_schemas` add up to. It also keeps the versions that were deleted permanently, because records that were written
- * with them may still exist; {@link isPresent} tells them apart.
+ * The state of a schema registry, built from the records of `_schemas`. It also keeps the versions
+ * that were deleted permanently, because records that were written with them may still exist.
+ * {@link isPresent} tells them apart.
  */
 export class SchemaState {
   /** The configs and modes by subject. The global ones have the empty subject. */
@@ -21,7 +22,7 @@ export class SchemaState {
   }
   /** The prefixes of the contexts. That of the default context is empty. */
   readonly contexts = new Set([''])
-  /** The highest id that each context has ever given out. */
+  /** The highest id that each context has ever assigned. */
   readonly highestIds = new Map<string, number>()
   readonly #present = new Map<string, Map<number, StoredSchema>>()
   readonly #lastWritten = new Map<string, StoredSchema>()
@@ -29,7 +30,7 @@ export class SchemaState {
   readonly #byGuid = new VersionIndex()
   readonly #byReference = new VersionIndex()
 
-  /** Takes the records in the order of the log. */
+  /** Applies one record. Records must come in the order of the log. */
   apply(record: SchemasRecord): void {
     const change = readChange(record)
     switch (change?.type) {
@@ -82,19 +83,25 @@ export class SchemaState {
       this.highestIds.set(context, id)
   }
 
-  /** The subjects of all contexts, sorted, with those that are deleted softly. */
+  /** The subjects of all contexts, sorted, including the soft-deleted ones. */
   get subjects(): string[] {
     return [...this.#present.keys()].sort()
   }
 
-  /** The versions of a subject in ascending order. `withDeleted` adds those that are deleted softly. */
+  /**
+   * Returns the versions of a subject in ascending order. `withDeleted` includes the soft-deleted
+   * ones.
+   */
   versionsOf(subject: string, withDeleted = false): StoredSchema[] {
     return [...(this.#present.get(qualified(subject))?.values() ?? [])]
       .filter(({ deleted }) => withDeleted || !deleted)
       .sort((a, b) => a.version - b.version)
   }
 
-  /** False for a version that was deleted permanently. The methods below return such versions too. */
+  /**
+   * Returns false for a version that was deleted permanently. The lookups below return such
+   * versions too.
+   */
   readonly isPresent = (stored: StoredSchema): boolean =>
     this.#present.get(stored.subject)?.get(stored.version) === stored
 
@@ -102,7 +109,7 @@ export class SchemaState {
     return this.#lastWritten.get(keyOf(qualified(subject), version))
   }
 
-  /** The versions of all contexts that have the id, the newest last. */
+  /** Returns the versions that have this id in any context, the newest last. */
   withId(id: number): StoredSchema[] {
     return this.#byId.get(`#${id}`)
   }
@@ -117,8 +124,10 @@ export class SchemaState {
 }
 
 /**
- * Chooses among the versions with one id, since each context has its own ids. A subject with a context finds only that context's. Otherwise
- * the subject's own versions come first, and then the default context. Throws InvalidArgumentError if that leaves different schemas.
+ * Chooses among the versions that have the same id, since each context has its own ids. A subject
+ * with a context matches only versions in that context. Otherwise the subject's own versions are
+ * preferred, and then the default context. Throws InvalidArgumentError if that leaves different
+ * schemas.
  */
 export function chooseById(
   versions: readonly StoredSchema[],
@@ -142,7 +151,7 @@ function keyOf(subject: string, version: number): string {
   return `${version} ${subject}`
 }
 
-/** Lists of versions, in each of which a version that is written again moves to the end. */
+/** Lists of versions by a key. A version that is written again moves to the end of its list. */
 class VersionIndex {
   readonly #lists = new Map<string, Map<string, StoredSchema>>()
 

@@ -1,3 +1,7 @@
+/**
+ * Simulates the rebalances of a consumer group for the `assign` command, with the real assignors
+ * and without a cluster.
+ */
 import {
   isSameAssignment,
   NOTHING_ASSIGNED,
@@ -16,7 +20,10 @@ import { assignUniformly } from '../../assignors/uniform.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 
-/** `classic`: a client assigns. `consumer`: the broker does (KIP-848). */
+/**
+ * The rebalance protocol. With `classic` a client assigns the partitions, and with `consumer` the
+ * broker does (KIP-848).
+ */
 export type GroupProtocol = 'classic' | 'consumer'
 
 const CLIENT_ASSIGNORS: Readonly<Record<string, ClientAssignor>> = {
@@ -29,16 +36,19 @@ const SERVER_ASSIGNORS: Readonly<Record<string, ServerAssignor>> = {
   uniform: assignUniformly,
   range: assignRanges,
 }
-/** Members keep their partitions while a group rebalances. */
+/** The only classic assignor whose members keep their partitions while the group rebalances. */
 const COOPERATIVE = 'cooperative-sticky'
 
-/** Assignors by protocol, the default first. */
+/** The names of each protocol's assignors, the default first. */
 export const ASSIGNOR_NAMES: Readonly<Record<GroupProtocol, readonly string[]>> = {
   classic: Object.keys(CLIENT_ASSIGNORS),
   consumer: Object.keys(SERVER_ASSIGNORS),
 }
 
-/** What happens to a group: a member comes or goes, or a topic has so many partitions now. */
+/**
+ * An event that causes a rebalance: a member joins or leaves, or a topic's number of partitions
+ * becomes `count`.
+ */
 export type GroupChange =
   | { readonly kind: 'join' | 'leave'; readonly memberId: string }
   | { readonly kind: 'partitions'; readonly topic: string; readonly count: number }
@@ -52,14 +62,16 @@ export interface SimulatedMember {
 
 /** One rebalance, or with the consumer protocol one round of heartbeats. */
 export interface SimulatedStep {
-  /** Undefined for the group's first members. */
+  /** The change that caused the step, or undefined for the group's first assignment. */
   readonly change: GroupChange | undefined
-  /** Of this change, from 1 on. */
+  /** The number of the round within this change, from 1 on. */
   readonly round: number
   readonly members: readonly SimulatedMember[]
-  /** Partitions that go from one member to another, or to nobody. */
+  /** The number of partitions that go from one member to another, or to none. */
   readonly moved: number
-  /** Partitions that somebody has read, and nobody reads while this goes on. */
+  /**
+   * The number of partitions that a member was reading, and that no member reads during this step.
+   */
   readonly paused: number
 }
 
@@ -68,17 +80,19 @@ export interface Simulation {
   /** One of {@link ASSIGNOR_NAMES}. */
   readonly assignor: string
   readonly members: readonly string[]
-  /** Partitions by topic. */
+  /** The number of partitions of each topic. */
   readonly topics: ReadonlyMap<string, number>
   readonly changes: readonly GroupChange[]
 }
 
-/** What members have, by id. */
+/** The partitions of each member, by member id. */
 type State = ReadonlyMap<string, Assignment>
 
 /**
- * Who gets which partitions of topics that all members subscribe to, and what moves when the group changes.
- * @throws InvalidArgumentError if a member joins that is there, or leaves that is not
+ * Returns the assignments of a group whose members all subscribe to all topics, at first and after
+ * each change.
+ * @throws InvalidArgumentError if a member joins that is in the group already, or leaves that is
+ * not
  */
 export function simulate(simulation: Simulation): SimulatedStep[] {
   const topics = new Map(simulation.topics)
@@ -125,7 +139,10 @@ function checkChange(change: GroupChange, state: State): void {
   throw new InvalidArgumentError(`${memberId} ${why}`)
 }
 
-/** What members have after each rebalance until nothing is left to do; at least one. */
+/**
+ * Returns the assignments after each round of a rebalance, until the group is stable. There is at
+ * least one round.
+ */
 function roundsOf(
   { protocol, assignor }: Simulation,
   state: State,
@@ -145,7 +162,7 @@ function roundsOf(
     }))
     const next = inOrderOf(last, assign(members, group.topics))
     rounds.push(next)
-    // Who has given partitions back joins again, so that they are assigned.
+    // A member that has given up partitions joins again, so that a further round assigns them.
     const isRevoked = [...last].some(
       ([memberId, owned]) => without(owned, next.get(memberId)).size > 0,
     )
@@ -169,7 +186,11 @@ function serverTargets(assignor: string, state: State, topics: ReadonlyMap<strin
   return inOrderOf(state, targets)
 }
 
-/** In each round members give back what is not theirs any more, and get what nobody has had. */
+/**
+ * Returns the rounds in which members reach their target assignments. In each round a member gives
+ * up what is not in its target, and gets those partitions of its target that no member had in the
+ * previous round.
+ */
 function towards(state: State, targets: State): State[] {
   const rounds: State[] = []
   for (let last = state; rounds.length === 0 || !isSame(last, targets);) {
@@ -220,7 +241,10 @@ function sizeOf(state: State): number {
   return [...state.values()].flatMap(keysOf).length
 }
 
-/** Of the partitions of a state those that stay with their member from one round to the next. */
+/**
+ * Counts the partitions that stay with their member from `last` to `next`. Only partitions that are
+ * assigned in `counted` count.
+ */
 function keptBy(last: State, next: State, counted: State = last): number {
   const all = new Set([...counted.values()].flatMap(keysOf))
   let kept = 0

@@ -1,33 +1,46 @@
+/**
+ * Finds, by comparing batches, where a follower's log diverges from its leader's.
+ * operations/diff/leader-match.ts uses the result to check the offset that the leader epochs give.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { highest } from '../../base/collections/highest.ts'
 import type { ReplicaExtent } from '../../sources/locate/replica-extent.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type DamagedOffsets, ReplicaLog } from './replica-log.ts'
 
-/** A partition directory, and how far its log reaches. */
+/** A replica's partition directory, with the offsets that its log covers. */
 export interface MeasuredReplica extends ReplicaExtent {
   readonly path: PartitionPath
 }
 
-/** What the batches show of the place where a follower's log leaves its leader's. */
+/** The evidence from the batches on where a follower's log diverges from its leader's. */
 export interface CommonEnd {
-  /** The offset after the last batch that both have; undefined if they have none in common. */
+  /**
+   * The offset after the last batch that both logs have, or undefined if they have none in common.
+   */
   commonTo?: bigint
   /** The first batch of the follower that the leader is known not to have. */
   foreign?: { readonly offset: bigint; readonly reason: Foreign }
-  /** Damage of the leader that keeps a batch between those two from being compared. */
+  /**
+   * Damage in the leader's log that prevents the comparison of a batch between `commonTo` and
+   * `divergent`.
+   */
   damage?: DamagedOffsets | undefined
 }
 
-/** The leader's log has another epoch there, has other records in the same epoch, or has ended. */
+/**
+ * The reason why the leader does not have a follower's batch: it has another epoch at that offset,
+ * has other records in the same epoch, or ends before it.
+ */
 export type Foreign = 'other-epoch' | 'other-records' | 'beyond-end'
 
-/** Each search begins this many times further back than the one before. */
+/** The factor by which each attempt begins further back than the one before. */
 const GROWTH = 16n
 
 /**
- * Compares the batches around an offset, and further back until both logs have one in common. Two
- * replicas are the same up to any batch that they share, so the start of a long log is not read.
+ * Compares the batches from just before the offset `near` on, and starts further back until the
+ * logs have a batch in common. Two replicas are equal up to any batch that they share, so the start
+ * of a long log is not read.
  */
 export function findCommonEnd(
   replicas: { readonly follower: MeasuredReplica; readonly leader: MeasuredReplica },
@@ -53,7 +66,11 @@ interface Logs {
   readonly leader: ReplicaLog
 }
 
-/** @param endOffset the follower's. What a running broker has appended since is left out. */
+/**
+ * Compares the follower's batches with the leader's, up to the first that has diverged.
+ * @param endOffset the follower's measured log end offset. Batches that a running broker has
+ * appended since are ignored.
+ */
 function compare(logs: Logs, endOffset: bigint): CommonEnd {
   const { follower, leader } = logs
   let found: CommonEnd = {}
@@ -71,8 +88,8 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
 }
 
 /**
- * Whether the leader has the follower's batch. Records are decoded only if the bytes differ, as
- * they do after a compaction or an erasure of one replica.
+ * Decides whether the leader has the follower's current batch. Records are decoded only if the
+ * bytes differ, as they do after one replica was compacted or had records erased.
  */
 function judgeBatch(
   { follower, leader }: Logs,
@@ -90,7 +107,8 @@ function judgeBatch(
     if (theirs?.offset === offset) {
       if (!isSameEpoch) return 'other-epoch'
       if (!isDeepStrictEqual(record, theirs)) return 'other-records'
-      // An epoch that a stale checkpoint has corrected proves nothing about the batches before.
+      // The stored epochs must match too. An epoch that was corrected from a stale checkpoint
+      // proves nothing about the earlier batches.
       if (leader.batch?.partitionLeaderEpoch === follower.batch?.partitionLeaderEpoch)
         verdict = 'common'
       continue
@@ -98,7 +116,7 @@ function judgeBatch(
     if (leader.contradicts(offset, follower.epoch)) return 'other-epoch'
     const absence = leader.explainAbsence(offset)
     if (absence === 'behind') return 'beyond-end'
-    // If the epoch goes on after the damage, the leader has had this record.
+    // If the same epoch continues after the damage, the leader did have this record.
     if (absence === 'damaged' && !(isSameEpoch && leader.batch !== undefined)) verdict = 'damaged'
   }
   return verdict

@@ -1,3 +1,7 @@
+/**
+ * Finds the replicas in a result of `diff` that have diverged and can be truncated on disk, so that
+ * the command can suggest how to make them match their leaders.
+ */
 import { KafkatsError } from '../../base/errors.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
@@ -8,15 +12,18 @@ import type { ReplicaDiff } from './replica-diff.ts'
 import type { RootDiff } from './replica-pairs.ts'
 import type { PartitionStates } from './replica-states.ts'
 
-/** A replica that has diverged, and the one that it can be truncated to match, as a user writes them. */
+/**
+ * A replica that has diverged, and the replica that it can be truncated to match. Both are display
+ * paths, as the user would write them.
+ */
 export interface DivergedPair {
   readonly follower: string
   readonly leader: string
 }
 
 /**
- * The diverged replicas among two paths of a source. The one with the later leader epoch is the
- * leader. If both have the same, either may be, and the pair comes twice.
+ * Returns the diverged replicas among two compared paths. The replica with the later leader epoch
+ * is the leader. If the epochs are equal, either may be, and the pair is returned in both orders.
  */
 export function divergedInPair(
   source: Source,
@@ -43,7 +50,7 @@ export function divergedInPair(
     })
 }
 
-/** The replicas of a cluster that have diverged from the best one. */
+/** Returns the replicas of a cluster that have diverged from their partition's best replica. */
 export function divergedInCluster(
   source: Source,
   partitions: readonly PartitionStates[],
@@ -62,12 +69,13 @@ function needsTruncation(replicas: FollowerAndLeader): boolean {
   try {
     return hasDiverged(matchLeader(replicas))
   } catch (error) {
-    // The truncation would be refused with this error.
+    // The truncation would be refused with the same error, so it is not suggested.
     if (error instanceof KafkatsError) return false
     throw error
   }
 }
 
+/** Returns whether a directory is on a disk, and not in an archive or a bucket. */
 function isOnDisk({ mounts }: Source, dir: string): boolean {
   return mounts === undefined || bestEffort(() => isFolder(diskFileSystem, dir)) === true
 }

@@ -1,3 +1,7 @@
+/**
+ * Finds the offset to which a replica must be truncated so that it matches its leader, from the
+ * files of both. `truncate` uses the offset, and `diff` suggests such a truncation.
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, InvalidArgumentError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -17,19 +21,25 @@ import {
 import { type CommonEnd, findCommonEnd, type Foreign, type MeasuredReplica } from './common-end.ts'
 import type { DamagedOffsets } from './replica-log.ts'
 
-/** Two copies of a partition, of which the leader's log decides. */
+/** Two replicas of a partition. The leader's log is the authority. */
 export interface FollowerAndLeader {
   readonly follower: PartitionPath
   readonly leader: PartitionPath
 }
 
-/** How a replica compares with its leader. */
+/** The result of comparing a follower with its leader. */
 export interface LeaderMatch {
-  /** The leader does not have what the follower has from here on; undefined if nothing has diverged. */
+  /**
+   * The offset from which the leader does not have the follower's records, or undefined if nothing
+   * has diverged.
+   */
   readonly offset: bigint | undefined
-  /** Why, if a batch shows it. */
+  /** The reason for the divergence, if a batch shows it. */
   readonly reason: Foreign | undefined
-  /** The latest leader epoch that each knows of, even without records; -1 if it knows none. */
+  /**
+   * The latest leader epoch that each replica knows, even one without records, or -1 if it knows
+   * none.
+   */
   readonly latestEpochs: { readonly follower: number; readonly leader: number }
   /** The leader's log start offset, if it lies above all that the follower keeps. */
   readonly laterStart: bigint | undefined
@@ -41,25 +51,27 @@ interface Side extends MeasuredReplica {
 }
 
 /**
- * Finds where a follower truncates its log, by the comparison of leader epochs that a broker makes.
- * A checkpoint of a stopped broker may be missing or stale, so the batches there must confirm the
- * offset, and they decide if they contradict it. Both logs are only read, and may be in use.
+ * Finds the offset to which a follower must truncate its log, by comparing leader epochs as a
+ * broker does. A stopped broker's checkpoint may be missing or stale, so the batches at that offset
+ * must confirm it, and they decide if they contradict it. Both logs are only read, and may be in
+ * use.
  *
- * Throws InvalidArgumentError if they are of different partitions, and CorruptBatchError if damage
- * of the leader hides the offset.
+ * Throws InvalidArgumentError if they belong to different partitions, and CorruptBatchError if
+ * damage in the leader's log hides the offset.
  */
 export function matchLeader(replicas: FollowerAndLeader): LeaderMatch {
   function* walk(listed: readonly PartitionPath[]): Generator<number, LeaderMatch, void> {
     yield 0
-    // The follower is measured first, so that it is not ahead of a leader that is being written.
+    // The follower is measured first, so that it cannot appear to be ahead of a leader that is
+    // being written.
     return match(...(listed.map(sideOf) as [Side, Side]))
   }
   return resultOf(walkOnListings([replicas.follower, replicas.leader], walk))
 }
 
 /**
- * Whether the follower has records that the leader has replaced. A longer log in the same epoch has not diverged, because the other
- * one may only be behind, as a backup is.
+ * Returns whether the follower has records that the leader has replaced. A longer log in the same
+ * epoch has not diverged, because the other log may only be behind, as a backup is.
  */
 export function hasDiverged({ offset, reason, latestEpochs }: LeaderMatch): boolean {
   const lead = latestEpochs.leader - latestEpochs.follower
@@ -84,7 +96,8 @@ function match(follower: Side, leader: Side): LeaderMatch {
     throw otherPartition(follower, leader, text)
   }
   const offset = confirmed(byEpochs, found)
-  // A checkpoint that lists a later epoch is not stale at this offset, and needs no batches.
+  // If the leader's checkpoint lists a later epoch, it is not stale at this offset, so the damaged
+  // batches are not needed.
   const isListed = offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
   if (damage !== undefined && !isListed) throw damagedLeader(follower, leader, damage)
   const start = leader.logStartOffset
@@ -97,7 +110,7 @@ function match(follower: Side, leader: Side): LeaderMatch {
 }
 
 function offsetByEpochs(follower: Side, leader: Side): bigint {
-  // The checkpoint of a damaged log still says where the epochs began that it has lost.
+  // The checkpoint of a damaged log still says where the epochs of the lost records began.
   const isWhole = leader.end === 'clean' && leader.formerEndOffset === leader.logEndOffset
   const logEndOffset = highest(
     leader.logEndOffset,
@@ -110,7 +123,10 @@ function offsetByEpochs(follower: Side, leader: Side): bigint {
   )
 }
 
-/** No batch that both have is removed, and none stays that the leader does not have. */
+/**
+ * Corrects the offset from the epochs by the batches, so that no batch that both logs have is
+ * removed, and none stays that the leader lacks.
+ */
 function confirmed(offset: bigint, { commonTo, foreign }: CommonEnd): bigint {
   if (foreign !== undefined && foreign.offset < offset) return commonTo ?? foreign.offset
   return highest(offset, commonTo)
@@ -122,8 +138,9 @@ function latestEpochOf({ epochs, lastEpoch, formerEndOffset }: Side): number {
 }
 
 /**
- * What speaks against one partition; undefined if nothing does. A copy may have any name, so a name
- * is proof only in a log directory, or as another partition of the same topic.
+ * Returns the evidence that two replicas belong to different partitions, or undefined if there is
+ * none. A copy may have any name, so names are proof only if both are in log directories, or if
+ * they are different partitions of the same topic.
  */
 function identityOf(
   own: PartitionPath,
