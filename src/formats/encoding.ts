@@ -1,26 +1,42 @@
+/**
+ * Turns keys, values and headers that a file or a flag gives as UTF-8, hex or base64 text back into
+ * bytes. Unlike `Buffer.from`, these functions reject invalid text.
+ */
 import { asBuffer } from '../base/bytes/views.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import type { Encoding } from '../sources/read/record-json.ts'
 
-/** A large text is decoded in pieces, because a string has at most 512 MiB. */
+/** A large text is decoded in chunks of this size, because a string can hold at most 512 MiB. */
 const PIECE_BYTES = 64 * 1024
 const PADDING = 0x3d
 const APOSTROPHE = 0x27
 
-/** An `escaped` text has an apostrophe before it, so that a spreadsheet does not take it for a formula. */
+/**
+ * The encoding of a key or value in a cell of a table. An `escaped` text has an apostrophe before
+ * it, so that a spreadsheet does not take it for a formula.
+ */
 export type CellEncoding = Encoding | 'escaped'
 
-/** The apostrophe of a topic such as `-old`, which has no column for its encoding. */
+/**
+ * Matches the apostrophe that protects a topic name such as `-old` from being taken for a formula.
+ * The topic has no column that states its encoding.
+ */
 export const ESCAPED_TOPIC = /^'(?=-)/
 
-/** The bytes of a key or a value in a table. Exports up to 0.6.0 can have an apostrophe before base64 too. */
+/**
+ * Returns the bytes of the key or value in a cell of a table. Files that were exported by versions
+ * up to 0.6.0 can have an apostrophe before base64 too.
+ */
 export function decodeCell(text: Uint8Array, encoding: CellEncoding, what: string): Uint8Array {
   if (encoding === 'utf8' || encoding === 'hex') return decodeBytes(text, encoding, what)
   const bare = text[0] === APOSTROPHE ? text.subarray(1) : text
   return encoding === 'escaped' ? bare : decodeBytes(bare, encoding, what)
 }
 
-/** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
+/**
+ * Works like {@link decodeEncodedText}, and throws the same errors, for a text that is given as
+ * bytes. The text may be larger than a string can be.
+ */
 export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {
   if (encoding === 'utf8') return text
   const source = asBuffer(text)
@@ -37,7 +53,10 @@ export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string):
   return bytes.subarray(0, length)
 }
 
-/** Bytes from text in `encoding`. Throws InvalidArgumentError, which begins with `what`. */
+/**
+ * Returns the bytes that `text` stands for in `encoding`. Throws InvalidArgumentError for invalid
+ * text, with a message that begins with `what`.
+ */
 export function decodeText(text: string, encoding: Encoding, what: string): Buffer {
   const bytes = Buffer.from(text, encoding)
   switch (encoding) {
@@ -52,7 +71,8 @@ export function decodeText(text: string, encoding: Encoding, what: string): Buff
       if (bytes.length * 2 !== text.length) throw new InvalidArgumentError(`${what} is not hex`)
       return bytes
     case 'base64':
-      // Buffer.from skips what is not base64; only valid base64 survives the round trip.
+      // Buffer.from skips characters that are not base64, so only valid base64 survives the round
+      // trip.
       if (bytes.toString('base64') !== text) {
         throw new InvalidArgumentError(`${what} is not base64 (with its padding)`)
       }

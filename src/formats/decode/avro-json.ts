@@ -1,3 +1,7 @@
+/**
+ * Converts Avro's binary encoding straight to JSON text, for the Avro decoder
+ * (formats/decode/avro.ts). The types and the cursor come from the library avsc.
+ */
 import { isUtf8 } from 'node:buffer'
 import type avsc from 'avsc'
 import { InvalidInputError } from '../../base/errors.ts'
@@ -6,28 +10,36 @@ import type { TextBuffer } from '../../base/text/text-buffer.ts'
 import { JSON_ESCAPES } from '../../sources/read/record-json.ts'
 import { jsonTextOf } from './json-text.ts'
 
-/** A null or an empty record takes no bytes, so the size of a value does not bound a damaged count. */
+/**
+ * The maximum number of zero-byte items in a block of an array. A null or an empty record takes no
+ * bytes, so the size of the value does not bound a damaged count of them.
+ */
 const MAX_EMPTY_ITEMS = 10_000_000
 
-/** The library's cursor in the bytes of a value. */
+/** The cursor of avsc in the bytes of a value. avsc does not export this type. */
 export interface Tap {
   readonly buf: Buffer
   pos: number
-  /** Rounds a number beyond ±2^52. */
+  /** Reads a zigzag varint. A value beyond ±2^52 is rounded. */
   readLong(): number
   readDouble(): number
   readString(): string
 }
 
-/** Reads one value, and writes what `jsonTextOf` gives for it. */
+/**
+ * Reads one value from `tap`, and appends the text that `jsonTextOf` would return for it to `out`.
+ */
 export type AvroJsonWriter = (tap: Tap, out: TextBuffer) => void
 
-/** Reads one value with the library. */
+/** Reads one value of `type` with avsc, and advances the cursor. */
 export function readAvro(type: avsc.Type, tap: Tap): unknown {
   return (type as unknown as { _read(tap: Tap): unknown })._read(tap)
 }
 
-/** Reads a long that is exact as a number, and stays before any other. */
+/**
+ * Reads a long that is exact as a `number`. For a larger one, returns undefined and leaves the
+ * cursor where it was.
+ */
 export function readSmallLong(tap: Tap): number | undefined {
   const start = tap.pos
   const integer = tap.readLong()
@@ -36,7 +48,7 @@ export function readSmallLong(tap: Tap): number | undefined {
   return undefined
 }
 
-/** Reads which branch of a union follows. */
+/** Reads the index of a union's branch, and returns that entry of `branches`. */
 export function readBranch<T>(branches: readonly T[], tap: Tap): T {
   const index = tap.readLong()
   const branch = branches[index]
@@ -45,9 +57,12 @@ export function readBranch<T>(branches: readonly T[], tap: Tap): T {
 }
 
 /**
- * Turns Avro into JSON without an object for a record or a list, and without a string for a text. The library reads the other types.
+ * Returns a function that converts values of `type` to JSON, without creating objects for records
+ * and arrays or strings for text. Values of the less common types are read by avsc and then
+ * printed.
  *
- * @param records the writers of the records so far, because a record may contain itself
+ * @param records the writers of the record types that are built so far, because a record may
+ * contain itself
  */
 export function avroJsonWriter(
   type: avsc.Type,
@@ -95,7 +110,10 @@ export function avroJsonWriter(
   }
 }
 
-/** Returns false for a string that is cut off or is not UTF-8. */
+/**
+ * Copies an Avro string to `out` as a JSON string. Returns false if it is truncated or is not
+ * UTF-8, and the caller must then undo the partial output.
+ */
 function copyString(tap: Tap, out: TextBuffer): boolean {
   const length = tap.readLong()
   const { buf: bytes, pos: start } = tap
@@ -108,7 +126,10 @@ function copyString(tap: Tap, out: TextBuffer): boolean {
   return isAscii || isUtf8(bytes.subarray(start, end))
 }
 
-/** An array is a series of blocks that ends with an empty one. A negative count is followed by the size of its block. */
+/**
+ * Returns the writer of an array, which Avro stores as a series of blocks that ends with an empty
+ * one. A negative count of items is followed by the block's size in bytes.
+ */
 function arrayWriter(writeItem: AvroJsonWriter): AvroJsonWriter {
   return (tap, out) => {
     out.byte(OPEN_LIST)

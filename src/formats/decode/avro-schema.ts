@@ -14,9 +14,11 @@ import { OTHER, type PlanNode, symbolNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
-/** What the library takes for the name of a field or a symbol. */
+/** The names that avsc accepts for a field or a symbol. */
 const VALID_NAME = /^(?!__proto__$)[A-Za-z_]\w*$/
+/** The three little-endian uint32 fields of Avro's logical type `duration`, in their order. */
 export const DURATION_PARTS = ['months', 'days', 'milliseconds']
+/** The kind of plan node (formats/decode/plan.ts) for each primitive type of Avro. */
 const PLAN_KINDS = {
   null: 'null',
   boolean: 'bool',
@@ -45,10 +47,17 @@ export interface AvroObject {
   readonly 'connect.parameters'?: { readonly scale?: string }
 }
 
-/** The logical type of a plain schema whose values go through its function `convert`. */
+/**
+ * The name of our own logical type. avsc passes each value of such a type through the function
+ * `convert` of its schema.
+ */
 export const CONVERTED = 'converted'
 
-/** A schema as the library and the loop get it, and the type of a column for its values. */
+/**
+ * The three forms that are derived from an Avro schema: the simplified `schema` for avsc, the plan
+ * `node` for the decoder in WebAssembly (formats/decode/plan.ts), and the type of a `column` for
+ * its values.
+ */
 export interface PlainSchema {
   readonly schema: string | object
   readonly node: PlanNode
@@ -56,13 +65,17 @@ export interface PlainSchema {
 }
 
 /**
- * Reduces Avro schemas to what reading needs. The library checks defaults and names, and Confluent's registry does not, so the schemas of
- * Connect and Debezium often fail there. A reader needs no default, and each name that the library might refuse is replaced and put back.
+ * Reduces Avro schemas to the parts that reading needs. The library avsc checks defaults and names,
+ * and Confluent's registry does not, so avsc rejects many schemas of Connect and Debezium. Defaults
+ * are dropped, because a reader needs none. Each name that avsc might reject is replaced by a
+ * generated one, and is restored in the decoded values.
  */
 export class PlainSchemas {
-  /** The named types as they were written but with full names, by the names that replace those. */
+  /**
+   * The original definitions of the named types, with full names, keyed by their generated names.
+   */
   readonly originals = new Map<string, AvroObject>()
-  /** The types that have a name, by their full names. */
+  /** The named types that are defined so far, keyed by their full names. */
   readonly #named = new Map<string, PlainSchema>()
   #namedCount = 0
   readonly #dialect: Dialect
@@ -71,7 +84,10 @@ export class PlainSchemas {
     this.#dialect = dialect
   }
 
-  /** The types that it defines are known to later calls. Throws InvalidInputError. */
+  /**
+   * Simplifies a schema that is parsed from JSON. Later calls can refer to the named types that it
+   * defines. Throws InvalidInputError for an invalid schema.
+   */
   of(schema: unknown, namespace = ''): PlainSchema {
     if (typeof schema === 'string') return this.#byName(schema, namespace)
     if (Array.isArray(schema)) {
@@ -134,7 +150,8 @@ export class PlainSchemas {
     const name = `Type${this.#namedCount++}`
     this.originals.set(name, { ...object, name: full })
     const inner: PlanNode[] = []
-    // A type inside itself is JSON.
+    // This entry serves references from inside the type itself. Such a recursive value gets a JSON
+    // column.
     this.#named.set(full, { schema: name, node: { kind: 'record', inner }, column: JSON_TYPE })
     const plain =
       object.type === 'fixed'
@@ -146,7 +163,7 @@ export class PlainSchemas {
     return plain
   }
 
-  /** @param inner gets the plans of the fields */
+  /** @param inner an empty list, to which the plan nodes of the fields are added */
   #ofRecord(name: string, object: AvroObject, namespace: string, inner: PlanNode[]): PlainSchema {
     if (object.fields === undefined)
       throw new InvalidInputError(`the record ${object.name} has no fields`)
@@ -166,7 +183,8 @@ export class PlainSchemas {
       (object['connect.name'] ?? this.originals.get(name)?.name) === VARIABLE_DECIMAL &&
       own.map((field) => `${field.name} ${field.node.kind}`).join() === 'scale sint32,value bytes'
     if (isDecimal && this.#dialect === 'debezium') return ofVariableDecimal(schema)
-    // An object puts names that are integers first, and has a repeated one only once.
+    // A JavaScript object puts names that are integers first, and keeps a repeated name only once.
+    // A field that would be printed at another position is left to TypeScript.
     const printed = Object.keys(renamed({}))
     for (const [i, field] of own.entries())
       inner.push(
@@ -186,16 +204,23 @@ export class PlainSchemas {
   }
 }
 
-/** A leading dot stands for the empty namespace. */
+/**
+ * Returns the full name of a type that is named in `namespace`. A leading dot stands for the empty
+ * namespace.
+ */
 function fullName(name: string, namespace: string): string {
   return (name.includes('.') ? name : `${namespace}.${name}`).replace(/^\./, '')
 }
 
+/** Returns a schema whose values avsc passes through `convert`. */
 function converted<T>(schema: object, convert: (value: T) => unknown): object {
   return { ...schema, logicalType: CONVERTED, convert }
 }
 
-/** Java accepts an empty union or enum, and the library does not. */
+/**
+ * Returns a stand-in for an empty union or enum, which Java accepts and avsc does not. Reading a
+ * value of it throws.
+ */
 function withoutValues(name: string): PlainSchema {
   const refuse = (): never => {
     throw new InvalidInputError('an empty union or enum has a value')
@@ -222,7 +247,10 @@ function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
   }
 }
 
-/** The logical type of `bytes` or `fixed`; undefined if it has none that fits. */
+/**
+ * Returns the logical type of a `bytes` or `fixed` schema, or undefined if it has none that is
+ * valid for it.
+ */
 export function meaningOfBytes(
   object: AvroObject,
 ): 'decimal' | 'big-decimal' | 'uuid' | 'duration' | undefined {
@@ -267,7 +295,10 @@ function ofBytes(schema: object, object: AvroObject): PlainSchema {
   }
 }
 
-/** The unscaled value as Avro's `bytes`, and then the scale as its `int`. */
+/**
+ * Returns the text of a `big-decimal`, which holds the unscaled value as Avro's `bytes`, and then
+ * the scale as an `int`.
+ */
 function bigDecimalText(bytes: Buffer): string {
   const length = decodeVarint(bytes, 0, bytes.length)
   const end = length === undefined || length.value < 0 ? bytes.length : length.next + length.value

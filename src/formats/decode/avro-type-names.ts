@@ -3,19 +3,24 @@ import { readAvro, readBranch, type Tap } from './avro-json.ts'
 import type { AvroObject } from './avro-schema.ts'
 
 /**
- * Names the branches of unions that a printed value does not tell apart. The names form a tree
- * with the shape of the value, whose size is at most proportional to that of the value:
+ * Finds the `keyType` or `valueType` of a decoded Avro value. A union is printed as the bare value
+ * of its branch, which can fit several branches, so the encoder needs the names of these ambiguous
+ * branches to restore the same bytes. The names form a tree with the shape of the value, whose size
+ * is at most proportional to that of the value:
  *
- *   "shop.Refunded"                        the value itself
- *   {"events":{"1":"shop.Refunded"}}       by field, by key of a map, or by position in a list
- *   ["shop.Refunded",{"cause":"shop.Late"}]   both
+ *   "shop.Refunded"                           the value itself is an ambiguous branch
+ *   {"events":{"1":"shop.Refunded"}}          a part is: by field, key of a map, or position in a list
+ *   ["shop.Refunded",{"cause":"shop.Late"}]   the value and a part of it both are
  */
 export class AvroTypeNames {
   readonly #originals: ReadonlyMap<string, AvroObject>
-  /** For each union, the JSON of the names of its unclear branches. */
+  /** The names of the ambiguous branches of each union, as JSON strings. */
   readonly #unclear = new Map<avsc.Type, ReadonlyMap<avsc.Type, string>>()
 
-  /** @param originals the named types as they were written, by the library's names for them */
+  /**
+   * @param originals the original definitions of the named types, keyed by the generated names
+   * under which avsc knows them
+   */
   constructor(
     unions: readonly avsc.types.WrappedUnionType[],
     originals: ReadonlyMap<string, AvroObject>,
@@ -36,7 +41,10 @@ export class AvroTypeNames {
     return this.#unclear.size > 0
   }
 
-  /** Reads a valid value, and returns the JSON of its names; undefined if it needs none. */
+  /**
+   * Reads a valid value, and returns its tree of names as JSON, or undefined if it has no ambiguous
+   * branch.
+   */
   read(given: avsc.Type, tap: Tap): string | undefined {
     const type = storedType(given)
     if (type.typeName === 'union:wrapped') {
@@ -56,7 +64,10 @@ export class AvroTypeNames {
     return members.size === 0 ? undefined : `{${[...members.values()].join()}}`
   }
 
-  /** The caller reads each part before it asks for the next. */
+  /**
+   * Yields the name or position, and the type, of each child of a record, map or array. The caller
+   * must read each child before it asks for the next.
+   */
   *#partsOf(type: avsc.Type, tap: Tap): Generator<readonly [string, avsc.Type]> {
     if (type.typeName === 'record') {
       const written = this.#originalOf(type).fields
@@ -80,12 +91,15 @@ export class AvroTypeNames {
   }
 }
 
-/** A type without the conversion of its values. */
+/** Returns the type underneath a logical type, or the type itself if it is not a logical one. */
 function storedType(type: avsc.Type): avsc.Type {
   return (type as Partial<avsc.types.LogicalType>).underlyingType ?? type
 }
 
-/** Whether the encoder may take a printed value of `own` for one of `other`. */
+/**
+ * Whether a printed value of the branch `own` could also fit the branch `other`, so that the
+ * encoder might choose the wrong one.
+ */
 function mayHold(other: AvroObject, own: AvroObject): boolean {
   if (own.type === 'fixed') return other.type === 'fixed' && other.size === own.size
   if (own.type === 'map') return other.fields !== undefined

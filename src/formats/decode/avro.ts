@@ -1,3 +1,9 @@
+/**
+ * Decodes Avro keys and values with the library avsc, whose longs, unions, maps and cursor are
+ * adapted here. A decoded value carries its JSON and its column type. Where possible it also
+ * carries a plan, with which WebAssembly decodes further records of the same schema
+ * (formats/decode/plan.ts).
+ */
 import type avsc from 'avsc'
 import { encodeVarint, sizeOfVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
@@ -12,17 +18,27 @@ import type { Dialect } from './logical-types.ts'
 import { PlannedValue, type PlanNode } from './plan.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
-/** The JSON of several values shares a buffer until it has this size. */
+/** The JSON of consecutive values is written to one buffer until that exceeds this size. */
 const SHARED_BYTES = 12 * 1024
 const TRUNCATED = 'truncated buffer'
 
-/** All schemas use one class, which keeps the functions that take it optimized. */
+/**
+ * The class that {@link boundedTap} creates at its first call. All schemas share it, so that V8
+ * keeps the functions that take a cursor optimized.
+ */
 let BoundedTap: (new (bytes: Buffer) => Tap) | undefined
 
-/** @param isFramed the id of a schema came with the bytes, as Confluent's serializers write it */
+/**
+ * Decodes one key or value, whose schema id is removed already.
+ *
+ * @param isFramed whether the bytes came with a schema id in Confluent's format
+ */
 export type AvroDecoder = (bytes: Buffer, isFramed: boolean) => TypedValue
 
-/** Decodes Avro's binary encoding by the schema that it was written with. Loads the library. */
+/**
+ * Returns a decoder of Avro's binary encoding for the writer's schema. avsc is imported at the
+ * first call.
+ */
 export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<AvroDecoder> {
   const { default: avro } = await import('avsc')
   const long = avro.types.LongType.__with({
@@ -56,7 +72,7 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     return { ...reduced, type: avro.Type.forSchema(reduced.schema as avsc.Schema, options) }
   })
   const plan = { root: withBareTexts(node), type: column }
-  // Confluent's serializers write a value that is nothing but bytes without its length.
+  // Confluent's serializers omit the length if the schema is just `bytes`.
   const isBytes = type.branchName === 'bytes'
   const mayBeBytes = (node.kind === 'union' ? node.inner : [node])?.some(
     ({ kind, size }) => kind === 'bytes' && size === undefined,
@@ -67,7 +83,7 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
   let out = new TextBuffer()
   return (given, isFramed) => {
     const bytes = isBytes && isFramed ? withLength(given) : given
-    // The values so far keep the buffer that they are in.
+    // Earlier values are views of the old buffer, so it is replaced and not reused.
     if (out.length > SHARED_BYTES) out = new TextBuffer()
     const start = out.length
     const tap = new Tap(bytes)
@@ -79,7 +95,8 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
     const read = (): unknown => readAvro(type, new Tap(bytes))
     if (!typeNames.areNeeded && !isBytes && !mayBeBytes)
       return new PlannedValue(read, plan, bytes.length, json)
-    // Without their type, bytes that begin like an id would pass for a value that was not decoded.
+    // Bytes that begin like a schema id get a type name. Without it they would be mistaken for a
+    // value that was not decoded.
     const value = mayBeBytes && read()
     const ofBytes =
       value instanceof Uint8Array && value[0] === 0 && value.length >= ID_BYTES
@@ -89,13 +106,16 @@ export async function avroDecoder(schema: Schema, dialect?: Dialect): Promise<Av
   }
 }
 
-/** The type of the values that {@link avroDecoder} returns. */
+/** Returns the column type of the values that {@link avroDecoder} gives for this schema. */
 export function avroColumnType(schema: Schema, dialect?: Dialect): ColumnType {
   const plain = new PlainSchemas(dialect)
   return withReferred(schema, (json) => plain.of(json)).column
 }
 
-/** Reads a schema after those that it refers to. */
+/**
+ * Calls `read` with the parsed JSON of each schema that this one refers to, and then with its own.
+ * Returns the result of the last call.
+ */
 function withReferred<T>(
   { text, references }: Schema,
   read: (json: unknown) => T,
@@ -109,15 +129,18 @@ function withReferred<T>(
   return read(/^\s*[{["/]/.test(text) ? JSON.parse(text) : text.trim())
 }
 
-/** A string that is the whole value is printed without quotes. */
+/** Makes a string at the top level of a value a `text` node, which is printed without quotes. */
 function withBareTexts(node: PlanNode): PlanNode {
   if (node.kind === 'union') return { ...node, inner: (node.inner ?? []).map(withBareTexts) }
   return node.kind === 'string' ? { kind: 'text' } : node
 }
 
-/** The library's own cursor reads zeros after the end, for as many items as a damaged map says that it has. */
+/**
+ * Returns a subclass of avsc's cursor that throws at the end of the bytes. The original reads zeros
+ * there, for as many items as a damaged map claims to have.
+ */
 function boundedTap(avro: typeof avsc): new (bytes: Buffer) => Tap {
-  // The package does not export the class, but it gives a cursor to every type that reads.
+  // avsc does not export the class, but `fromBuffer` passes an instance to the `_read` of any type.
   const probe = { _read: (tap: Tap): unknown => tap.constructor }
   const Base = avro.Type.prototype.fromBuffer.call(probe, Buffer.alloc(0)) as new (
     bytes: Buffer,
@@ -130,7 +153,10 @@ function boundedTap(avro: typeof avsc): new (bytes: Buffer) => Tap {
   })
 }
 
-/** The library makes a buffer for each exact long, which only a large one needs. Its types are frozen. */
+/**
+ * Returns a `long` type that reads small values directly. avsc allocates a buffer for each exact
+ * long, which only a large one needs. Its types are frozen, so the result inherits from `long`.
+ */
 function withQuickRead(long: avsc.Type): avsc.Type {
   const read = (tap: Tap): unknown => {
     const integer = readSmallLong(tap)
@@ -145,7 +171,10 @@ function withLength(bytes: Buffer): Buffer {
   return Buffer.concat([length, bytes])
 }
 
-/** Unions whose values are those of their branches. The library's own do not take two kinds of numbers or of records. */
+/**
+ * Returns a union class that reads the bare value of a branch. avsc's own unwrapped unions reject
+ * two numeric branches or two records.
+ */
 function unionType(
   avro: typeof avsc,
 ): new (schema: avsc.Schema, options: unknown) => avsc.types.WrappedUnionType {
@@ -156,7 +185,10 @@ function unionType(
   }
 }
 
-/** The library's own maps lose the key `__proto__`. A negative count is followed by the size of its block. */
+/**
+ * Returns a map class that keeps the key `__proto__`, which avsc's own loses. A negative count of
+ * entries is followed by the block's size in bytes.
+ */
 function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown) => avsc.Type {
   return class AnyKeys extends avro.types.MapType {
     _read(tap: Tap): unknown {
@@ -171,7 +203,10 @@ function mapType(avro: typeof avsc): new (schema: avsc.Schema, options: unknown)
   }
 }
 
-/** The values of a type through the function that its schema has. */
+/**
+ * Returns the class of the logical type `CONVERTED`, which passes each value through the function
+ * `convert` of its schema. It only reads.
+ */
 function convertedType(avro: typeof avsc): new () => avsc.types.LogicalType {
   class Converted extends avro.types.LogicalType {
     readonly #convert: (value: unknown) => unknown

@@ -1,31 +1,61 @@
+/**
+ * The type system of decoded keys and values. A column type comes from a schema or is inferred from
+ * values. `export` derives the columns of Parquet and CSV from it, and `--where` uses it to compare
+ * fields. This file also merges the types of different records or schema versions into one that can
+ * hold them all.
+ */
 import type { FieldType } from '../../sources/read/field-type.ts'
 import { type TimeType, UNIT_NANOS } from '../../sources/read/time-type.ts'
 import { LongNumber } from './long-numbers.ts'
 
-/** The type of a column that decoded values go into; every column takes nulls too. */
+/** The type of a column that holds decoded values. Every column is nullable. */
 export type ColumnType = ColumnShape & ColumnOrigin
 
-/** What schemas say about the values of a column. */
+/**
+ * The facts about a column's values that its kind does not express. Most of them come from schemas.
+ */
 interface ColumnOrigin extends Pick<FieldType, 'time' | 'needsDebezium'> {
-  /** Its schemas disagree on the unit of a time. The values get the unit of `time`, or stay mixed. */
+  /**
+   * Set if the column's schemas disagree on the unit of a time. The values are either `converted`
+   * to the unit of `time`, or stay `mixed`.
+   */
   readonly units?: 'converted' | 'mixed'
-  /** The stored time may be a text or infinite, so even a column with its unit cannot take it as it is. */
+  /**
+   * Whether a stored time may be a text or infinite, so that it needs conversion even if the column
+   * has the same unit.
+   */
   readonly needsConversion?: boolean
-  /** The schema does not say how many digits a value has, so each value may widen the type. */
+  /** Whether the schema leaves the number of digits open, so that each value may widen the type. */
   readonly isVariable?: boolean
-  /** A time of day lies outside one day, as MySQL's TIME can, so the column has plain numbers. */
+  /**
+   * Whether a time of day lies outside one day, as MySQL's TIME can. The column then has plain
+   * numbers.
+   */
   readonly isDuration?: boolean
-  /** One version of a schema has a long where another has a fraction. The column takes each long that a double holds. */
+  /**
+   * Set on a `double` if one version of the schema has a long in its place. The column accepts each
+   * long that a double holds exactly.
+   */
   readonly takesLongs?: boolean
-  /** The column is an `integer` of JSON Schema, which counts a number such as `1.0` as one. */
+  /**
+   * Whether the column is an `integer` of JSON Schema, for which a number such as `1.0` is an
+   * integer too.
+   */
   readonly isWhole?: boolean
 }
 
 type ColumnShape =
   | { readonly kind: 'null' | 'boolean' | 'string' | 'bytes' | 'date' }
-  /** `integer`: whole numbers that a double holds exactly. */
+  /**
+   * An `int` has 32 bits and a `long` has 64. An `integer` is any whole number that a double holds
+   * exactly.
+   */
   | { readonly kind: 'int' | 'integer' | 'long' | 'ulong' | 'float' | 'double' }
-  /** What no other type fits, as text. Conditions still see the types inside a map or a wide record. */
+  /**
+   * A `json` column holds, as JSON text, the values that fit no other type. For `--where`, `item`
+   * keeps the type of a map's values, and `fields` the types of a record that is too wide for
+   * columns.
+   */
   | {
       readonly kind: 'json'
       readonly item?: ColumnType
@@ -37,28 +67,36 @@ type ColumnShape =
       readonly unit: 'MILLIS' | 'MICROS' | 'NANOS'
       readonly isUtc: boolean
     }
-  /** Values are texts with all digits. */
+  /** The values of a `decimal` are strings with all their digits. */
   | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
   | { readonly kind: 'list'; readonly item: ColumnType }
   | RecordType
 
+/**
+ * The type of an object with named fields, such as an Avro record. It has nothing to do with a
+ * Kafka record.
+ */
 export interface RecordType {
   readonly kind: 'record'
   readonly fields: ReadonlyMap<string, ColumnType>
 }
 
-/** A decoded value whose schema says what it is. */
+/** A decoded key or value together with its column type. The value itself can be read lazily. */
 export class TypedValue {
   #value: unknown
   readonly type: ColumnType
-  /** The text of the key inside a windowed key. */
+  /** The text of the key inside a windowed key of Kafka Streams. Other values have none. */
   declare readonly innerKey?: Buffer
-  /** The value as JSON, if it is no string and its decoder has written that already. */
+  /** The value as JSON, if the decoder has produced that already. It is undefined for a string. */
   readonly json: Buffer | undefined
-  /** The JSON of `valueType` or `keyType`: the names of types that the value does not tell. */
+  /**
+   * The JSON for the member `valueType` or `keyType` of a printed record. It names the union
+   * branches or the Protobuf message that the printed value leaves ambiguous, and is undefined if
+   * there are none.
+   */
   readonly typeNames: string | undefined
 
-  /** @param value the value, or a function that reads it if it is asked for */
+  /** @param value the value, or a function that returns it and is called at its first use */
   constructor(value: unknown, type: ColumnType, json?: Buffer, typeNames?: string) {
     this.#value = value
     this.type = type
@@ -73,40 +111,53 @@ export class TypedValue {
 }
 
 export const JSON_TYPE: ColumnType = { kind: 'json' }
-/** Stands for objects that would take too many columns. */
+/** The type of objects that would need too many columns. */
 const TOO_WIDE_TYPE = { kind: 'json', isTooWide: true } as const
 export const NULL_TYPE: ColumnType = { kind: 'null' }
 const INTEGER_TYPE: ColumnType = { kind: 'integer' }
 const DOUBLE_TYPE: ColumnType = { kind: 'double' }
-/** Objects inside each other multiply their fields, and each column costs memory in every row group. */
+/**
+ * The maximum number of columns of one type. Nested objects multiply their fields, and each column
+ * costs memory in every row group of Parquet.
+ */
 export const MAX_COLUMNS = 10_000
-/** An object with more fields is a table of its own: its names are data. */
+/**
+ * The maximum number of fields of an inferred object. An object with more is treated as a map,
+ * whose names are data, and becomes JSON.
+ */
 export const MAX_FIELDS = 300
-/** The most digits that readers of Parquet take for a decimal. */
+/** The maximum number of digits that readers of Parquet accept for a decimal. */
 export const MAX_PRECISION = 38
 const MAX_INT64 = 2n ** 63n - 1n
-/** What a value of the one kind may become without loss. */
+/** The kinds to which each kind can be widened without loss. */
 const WIDER: Readonly<Partial<Record<ColumnType['kind'], readonly ColumnType['kind'][]>>> = {
   int: ['integer', 'long', 'double'],
   integer: ['long', 'double'],
   float: ['double'],
 }
 
-/** The type that takes the values of both. */
+/**
+ * Returns a type that can hold the values of both `a` and `b`. That is JSON if no other type can.
+ */
 export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
   return commonType(a, b, false)
 }
 
-/** The same for two branches of a union. A value does not tell its branch, so its time cannot be converted. */
+/**
+ * Works like {@link unifiedType} for two branches of a union. Times of different units are not
+ * converted, because a decoded value does not show which branch it came from.
+ */
 export function unionType(a: ColumnType, b: ColumnType): ColumnType {
   return commonType(a, b, true)
 }
 
 /**
- * The type that takes the values of `own`, and has the columns of `other` too, in their order. A column keeps its own type if both
- * would fit only into JSON, so a schema that is long out of use cannot spoil it.
+ * Returns a type that can hold the values of `own`, and also has the columns of `other`, in the
+ * order of `other`. A column keeps its type from `own` if only JSON could hold both, so that a
+ * schema that is long out of use cannot degrade it.
  *
- * @param areVersions both are of schemas, so a long may have been promoted, as Avro allows
+ * @param areVersions whether both types come from versions of a schema, in which a long may have
+ * been promoted to a float or double, as Avro allows
  */
 export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = false): ColumnType {
   if (other === own || other.kind === 'null') return own
@@ -118,9 +169,10 @@ export function withColumnsOf(other: ColumnType, own: ColumnType, areVersions = 
       fields.set(name, withColumnsOf(fields.get(name) ?? NULL_TYPE, type, areVersions))
     return columnCountOfAll(fields) > MAX_COLUMNS ? own : { ...own, fields }
   }
-  // The records of a day may have both the long and the fraction.
+  // The selected records may have both the long and the fraction, which made their own type JSON.
   if (other.takesLongs && own.kind === 'json' && !areVersions) return other
-  // A record that has a true fraction widens the column again.
+  // The double may be an integer that is written as `1.0`. A record with a real fraction widens the
+  // column again later.
   if (other.isWhole && own.kind === 'double' && !areVersions) return other
   const kinds = [other, own].map(({ kind, time }) => (time ? undefined : kind))
   const hasFraction = kinds.includes('double') || kinds.includes('float')
@@ -142,7 +194,10 @@ function commonType(a: ColumnType, b: ColumnType, isUnion: boolean): ColumnType 
   return (a.time ?? b.time ?? b.units) ? unifiedTime(a, b, isUnion) : unifiedScalar(a, b)
 }
 
-/** JSON text has its times as they are stored. */
+/**
+ * Merges two types of which at least one is JSON. Times inside JSON text are not converted, so
+ * different units are marked as mixed.
+ */
 function unifiedJson(a: ColumnType, b: ColumnType, isUnion: boolean): ColumnType {
   const json = a.kind === 'json' ? a : b
   return json.units === undefined && differInUnits(a, b)
@@ -158,6 +213,7 @@ function differInUnits(a: FieldType, b: FieldType | undefined): boolean {
   return a.time?.unit !== b.time?.unit
 }
 
+/** Merges two types of which at least one is a time, or has mixed units already. */
 function unifiedTime(a: ColumnType, b: ColumnType, isUnion: boolean): ColumnType {
   const unconverted = unifiedScalar(a, b)
   if (unconverted === a && isSameTime(a.time, b.time)) return a
@@ -174,7 +230,10 @@ function isSameTime(a: TimeType | undefined, b: TimeType | undefined): boolean {
   return a !== undefined && a.kind === b?.kind && a.unit === b.unit && a.isText === b.isText
 }
 
-/** The column to which the times of both are converted; undefined if they are not. */
+/**
+ * Returns the column with the finer unit, to which the times of both are converted. Returns
+ * undefined if they need no conversion or cannot be converted.
+ */
 function findFinerTime(a: ColumnType, b: ColumnType): ColumnType | undefined {
   if (!a.time || !b.time || a.kind === 'string' || b.kind === 'string') return undefined
   if ((a.time.kind === 'time') !== (b.time.kind === 'time')) return undefined
@@ -204,7 +263,8 @@ function unifiedScalar(a: ColumnType, b: ColumnType): ColumnType {
 }
 
 function unifiedRecord(a: RecordType, b: RecordType['fields'], isUnion: boolean): ColumnType {
-  // Most records have the type of those before them, and need no copy of it.
+  // Most values have the same type as earlier ones, so the fields are copied only at the first
+  // change.
   let fields: Map<string, ColumnType> | undefined
   let isOnlyUnits = true
   for (const [name, type] of b) {
@@ -216,11 +276,16 @@ function unifiedRecord(a: RecordType, b: RecordType['fields'], isUnion: boolean)
     isOnlyUnits &&= known !== undefined && unified.units !== undefined
   }
   if (fields === undefined) return a
-  // A new unit adds no column, so a wide record of Avro keeps those that it has.
+  // A new unit adds no column, so the limits are not applied, and a wide Avro record keeps its
+  // columns.
   return isOnlyUnits ? { kind: 'record', fields } : recordType(fields)
 }
 
-/** The type of objects with these fields, which it takes over. While there are too many columns, the widest field becomes JSON. */
+/**
+ * Returns the type of objects with these fields, and takes ownership of the map. More than
+ * `MAX_FIELDS` fields make the whole object JSON. While there are more than `MAX_COLUMNS` columns,
+ * the widest field becomes JSON.
+ */
 export function recordType(fields: Map<string, ColumnType>): ColumnType {
   if (fields.size > MAX_FIELDS) return { ...TOO_WIDE_TYPE, fields }
   while (columnCountOfAll(fields) > MAX_COLUMNS) {
@@ -230,7 +295,10 @@ export function recordType(fields: Map<string, ColumnType>): ColumnType {
   return { kind: 'record', fields }
 }
 
-/** Returns a test of whether any column of a type passes `test`. It looks into each record type once. */
+/**
+ * Returns a function that checks whether any leaf column of a type passes `test`. The result for
+ * each record type is cached.
+ */
 export function anyColumnTest(test: (type: ColumnType) => boolean): (type: ColumnType) => boolean {
   const records = new WeakMap<ColumnType, boolean>()
   return function hasAny(type: ColumnType): boolean {
@@ -243,6 +311,7 @@ export function anyColumnTest(test: (type: ColumnType) => boolean): (type: Colum
 
 const columnCounts = new WeakMap<RecordType, number>()
 
+/** Returns the number of leaf columns of a type, which is at least 1. */
 export function columnCount(type: ColumnType): number {
   if (type.kind !== 'record') return type.kind === 'list' ? columnCount(type.item) : 1
   let count = columnCounts.get(type)
@@ -256,7 +325,7 @@ function columnCountOfAll(fields: RecordType['fields']): number {
   return Math.max(count, 1)
 }
 
-/** The type of a decoded value, from what it is. */
+/** Returns the type of a {@link TypedValue}, or infers one from any other decoded value. */
 export function typeOfValue(value: unknown): ColumnType {
   if (value instanceof TypedValue) return value.type
   switch (typeof value) {

@@ -1,3 +1,9 @@
+/**
+ * Compiles the schema that Kafka Connect's JsonConverter embeds in a record, for the decoders
+ * `connect` and `debezium`. Each type gets a column type, a function `read` that parses and checks
+ * a value, and usually a `fastPath` that prints it without parsing
+ * (formats/decode/payload-printer.ts).
+ */
 import { isAt } from '../../base/bytes/is-at.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { parseDecimal } from '../../base/text/decimal-order.ts'
@@ -40,7 +46,7 @@ import type { PrintedType } from './payload-printer.ts'
  */
 interface ConnectSchema {
   readonly type?: string
-  /** The logical type. */
+  /** The name of the logical type, such as `org.apache.kafka.connect.data.Decimal`. */
   readonly name?: string
   readonly parameters?: Readonly<Record<string, string>>
   readonly fields?: readonly { readonly field: string }[]
@@ -58,7 +64,12 @@ const passInt = integerPass(String(2 ** 31 - 1))
 const passLong = integerPass(String(2n ** 63n - 1n))
 const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
 
-/** Throws InvalidInputError for an invalid schema, and so does `read` for a value that does not fit. */
+/**
+ * Compiles a schema. Throws InvalidInputError if it is invalid, and `read` of the result throws the
+ * same for a value that does not fit.
+ *
+ * @param path the steps from the payload to this type, for messages
+ */
 export function connectType(
   schema: unknown,
   path: readonly string[],
@@ -78,7 +89,10 @@ export function connectType(
   }
 }
 
-/** Here and below, `read` returns undefined for a value of another type. */
+/**
+ * Compiles a schema for values other than null. In this function and those below, `read` returns
+ * undefined for a value of another type.
+ */
 function typeWithoutNull(
   schema: ConnectSchema,
   path: readonly string[],
@@ -148,7 +162,10 @@ function struct(
   }
 }
 
-/** A map is an object if its keys are strings, and otherwise a list of pairs. */
+/**
+ * Compiles a map, which the converter writes as an object if its keys are strings, and otherwise as
+ * a list of pairs.
+ */
 function map(
   { keys, values }: ConnectSchema,
   path: readonly string[],
@@ -166,7 +183,10 @@ function map(
   }
 }
 
-/** A decimal is base64, or a number with `decimal.format=NUMERIC`. */
+/**
+ * Compiles a decimal, which the converter writes as base64, or as a number with
+ * `decimal.format=NUMERIC`.
+ */
 function decimal({ parameters }: ConnectSchema, path: readonly string[]): ConnectType {
   const scale = Number(parameters?.['scale'])
   if (!Number.isInteger(scale))
@@ -183,7 +203,10 @@ function decimal({ parameters }: ConnectSchema, path: readonly string[]): Connec
   }
 }
 
-/** The converter does not check the scale of a number, so further digits are kept. */
+/**
+ * Returns a JSON number as a decimal text with at least `minScale` digits after the point. The
+ * converter does not check the scale of a number, so further digits are kept.
+ */
 function numericText(json: Buffer, minScale: number): string | undefined {
   const number = parseDecimal(json.toString())
   if (number === undefined) return undefined
@@ -255,7 +278,12 @@ function itemsOf(json: Buffer): Buffer[] | undefined {
   return items
 }
 
-/** @param names those that the converter writes, in its order, so that no string has to be made of them */
+/**
+ * Parses a JSON object, and each of its members with `read`. Returns undefined for any other value.
+ *
+ * @param names the expected names in the converter's order, which saves creating a string for each
+ * name that matches
+ */
 function objectOf(
   json: Buffer,
   read: (json: Buffer, name: string) => unknown,

@@ -8,25 +8,32 @@ import { decodeJson, typedValueOf } from './json-text.ts'
 import type { Dialect } from './logical-types.ts'
 import { PayloadPrinter } from './payload-printer.ts'
 
-/** Each record brings its schema, so a topic can have any number of them. */
+/**
+ * The number of compiled schemas that a decoder caches. Each record embeds its schema, so a topic
+ * can have any number of them.
+ */
 const MAX_KEPT_SCHEMAS = 16
 
 interface KeptSchema {
-  /** What the converter writes before a payload with this schema. */
+  /** The bytes that the converter writes before a payload with this schema. */
   readonly head: Buffer
   readonly type: ConnectType
 }
 
 /**
- * Decodes `{"schema":…,"payload":…}`, which Connect's JsonConverter writes, to its payload.
- * `debezium` also takes the plain JSON that it writes without schemas.
+ * Returns a decoder that extracts the payload from `{"schema":…,"payload":…}`, which Kafka
+ * Connect's JsonConverter writes. The dialect `debezium` also accepts the plain JSON that the
+ * converter writes when schemas are disabled.
  */
 export function connectDecoder(dialect: Dialect): (bytes: Buffer) => unknown {
   const envelope = new JsonMembers(['schema', 'payload'])
   const printer = new PayloadPrinter()
   let kept: KeptSchema[] = []
 
-  /** Nearly every record repeats an earlier schema byte for byte, which then needs no second look. */
+  /**
+   * Decodes a record that repeats a cached schema byte for byte, as nearly all do, without parsing
+   * the schema. Returns undefined for any other record.
+   */
   const withKeptSchema = (bytes: Buffer): TypedValue | undefined => {
     const end = bytes.length - 1
     const found = kept.find(

@@ -1,6 +1,10 @@
+/** Formats the binary decimals of Avro, Protobuf and Kafka Connect as exact text. */
 import { InvalidInputError } from '../../base/errors.ts'
 
-/** No database has more; a damaged scale must not fill the memory with zeros. */
+/**
+ * The largest scale that is accepted, positive or negative. No database has a larger one, and a
+ * damaged scale must not fill the memory with zeros.
+ */
 export const MAX_SCALE = 16_384
 
 /** Throws InvalidInputError for a scale beyond {@link MAX_SCALE}. */
@@ -10,9 +14,10 @@ export function checkScale(scale: number): void {
 }
 
 /**
- * A decimal with all its digits, as Java's BigDecimal has it.
+ * Returns a decimal with all its digits. The arguments mean the same as in Java's BigDecimal.
+ *
  * @param unscaled a big-endian integer in two's complement
- * @param scale how many of its digits follow the point; below 0, how many zeros follow it
+ * @param scale the number of digits after the point, or if negative, the number of zeros to append
  */
 export function decimalText(unscaled: Uint8Array, scale: number): string {
   checkScale(scale)
@@ -20,7 +25,10 @@ export function decimalText(unscaled: Uint8Array, scale: number): string {
   return scaledText(BigInt.asIntN(8 * unscaled.length, BigInt(hex)), scale)
 }
 
-/** {@link decimalText} of an integer, with a scale that is checked already. */
+/**
+ * Works like {@link decimalText} for an unscaled value that is an integer already. The caller must
+ * have checked the scale.
+ */
 export function scaledText(value: bigint | number, scale: number): string {
   if (scale <= 0) return String(BigInt(value) * 10n ** BigInt(-scale))
   const digits = String(value < 0 ? -value : value).padStart(scale + 1, '0')

@@ -1,7 +1,12 @@
 /**
- * The files of many days can be queried together only if their columns do not depend on the records of a day. So the columns are
- * those of all schemas that a topic's records may have: the one file, or the versions of its subject. Where only records name their
- * schemas, those at the two ends of the log stand in for the versions. Without schemas, the values at the ends do.
+ * Finds the declared type of a topic's keys or values for `export`: a column type that does not
+ * depend on which records are selected. The exports of different days can be queried together only
+ * if they have the same columns.
+ *
+ * The declared type therefore merges all schemas that the topic's records may have, which are the
+ * one schema file or the versions of the topic's subject. If the schemas are known only from the
+ * records, those of the records at the two ends of the log stand in for the versions. Without
+ * schemas, the type is inferred from the values at the ends.
  */
 import { isUtf8 } from 'node:buffer'
 import { closeAfter } from '../../base/close-after.ts'
@@ -15,32 +20,54 @@ import { MetSchemas } from './met-schemas.ts'
 import { ifUsable } from './registry-error.ts'
 import { decodedSource, type DecoderFactory } from './source.ts'
 
-/** So many records are decoded at each end of a log. The last ones may be tombstones. */
+/**
+ * The number of records that are decoded at each end of a log. One is not enough, because the last
+ * ones may be tombstones.
+ */
 const END_RECORDS = 100
 
 export interface DeclaredType {
   readonly type: ColumnType
-  /** False for a decoder that has one type, such as `long`. */
+  /**
+   * Whether the type comes from schemas. It is false if the type is inferred from values, or the
+   * decoder has a fixed type such as `long`.
+   */
   readonly isOfSchemas: boolean
 }
 
-/** Returns undefined if only the selected records have types. Throws SchemaRegistryError, and InvalidArgumentError for a missing file. */
+/**
+ * Finds the declared type of the keys or the values. Returns undefined if there is none, so that
+ * the selected records alone decide the type. Throws SchemaRegistryError, and InvalidArgumentError
+ * for a missing file.
+ */
 export type FindDeclaredType = (sample: {
-  /** What the first selected keys or values show. */
+  /** The schemas of the first selected keys or values. */
   readonly met: MetSchemas
-  /** Without a schema, the values of records that are not selected count too. */
+  /**
+   * Whether to infer a type from the records at the ends of the log, selected or not, if there is
+   * no schema.
+   */
   readonly needsOtherValues: boolean
 }) => Promise<DeclaredType | undefined>
 
+/** The decoder of either the keys or the values. */
 export interface PartDecoder {
   readonly factory: DecoderFactory
-  /** Whether it reads schemas. */
+  /** Whether the decoder uses schemas. */
   readonly hasSchemas: boolean
-  /** Makes the same decoder for records that are not selected. */
+  /**
+   * Creates a separate instance of the decoder for records that are not selected. It prints no
+   * notes and does not affect the main one.
+   */
   readonly aside: () => Promise<DecoderFactory | undefined>
 }
 
-/** @param stored the partitions, with all their records */
+/**
+ * Merges the types of the schemas that the topics may have, from the oldest to the newest. Returns
+ * undefined if none is found.
+ *
+ * @param stored the partitions with all their records, before any selection or decoding
+ */
 export async function findDeclaredType(
   stored: readonly RecordSource[],
   { factory, hasSchemas, aside }: PartDecoder,
@@ -67,7 +94,10 @@ export async function findDeclaredType(
   return { type, isOfSchemas: hasSchemas }
 }
 
-/** The type of the first and last keys or values of each partition, for a decoder that has no schema. */
+/**
+ * Infers a type from the first and last keys or values of each partition, for a decoder without a
+ * schema. Returns undefined if they are all null.
+ */
 export async function findTypeOfEnds(
   stored: readonly RecordSource[],
   factory: DecoderFactory,
@@ -86,18 +116,28 @@ export async function findTypeOfEnds(
   return type.kind === 'null' ? undefined : { type, isOfSchemas: false }
 }
 
-/** The type `bytes` if one of the first and last keys of a partition is not UTF-8, and else undefined. */
+/**
+ * Returns the type `bytes` if one of the first or last keys of a partition is not UTF-8, and
+ * otherwise undefined.
+ */
 export function findBinaryKeys(stored: readonly RecordSource[]): Promise<DeclaredType | undefined> {
   return findTypeOfEnds(stored, () => (bytes) => (isUtf8(bytes) ? null : bytes), 'key')
 }
 
-/** Where two types do not agree, the later one counts. But a stray value, such as a test message, takes no fields away. */
+/**
+ * Merges two inferred types, of which the later one wins a conflict. But a stray value that is no
+ * object, such as a test message, does not replace a record type.
+ */
 function withLaterType(earlier: ColumnType, later: ColumnType): ColumnType {
   if (earlier.kind === 'record' && later.kind !== 'record') return earlier
   return withColumnsOf(earlier, later)
 }
 
-/** Returns whether the partition has records. The export itself tells of whatever is wrong with those that it selects. */
+/**
+ * Calls `visit` with the decoded first and last `END_RECORDS` records of a partition, and returns
+ * whether there were any. Damage and undecodable records are not reported here, because the export
+ * reports those that it selects.
+ */
 async function visitEnds(
   stored: RecordSource,
   factory: DecoderFactory,

@@ -1,50 +1,72 @@
+/**
+ * Drives the decode loop: WebAssembly code (`packages/loops/decode.c`) that turns a key or value
+ * into JSON by following a plan, which is a compiled schema (formats/decode/plan.ts). The loop
+ * handles only ordinary values. It declines all others, and the caller then uses a decoder in
+ * TypeScript.
+ */
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { type ByteWindow, findJsonLoop, type JsonLoop } from '../../base/text/json-loop.ts'
 import { isNullAt, jsonTextOf } from './json-text.ts'
 import { KINDS, LABELS, type PlanNode } from './plan.ts'
 import { shortestFloat } from './shortest-float.ts'
 
+/**
+ * The exports of the module. `decodeValue` and `decodeCopy` return the address after their output,
+ * or 0 if they decline. The address is negated if the output is bare text.
+ */
 interface Calls {
   readonly decodeMemory: () => number
   readonly decodeValue: (plan: number, start: number, size: number, output: number) => number
   readonly decodeCopy: (start: number, size: number, output: number) => number
 }
 
-/** These sizes are those of `packages/loops/decode.h`. */
+/**
+ * The size of the memory for plans, and the size of one node. Both must match
+ * `packages/loops/decode.h`.
+ */
 const PLAN_BYTES = 4 * 1024 * 1024
 const NODE_BYTES = 52
 
-/** What a key or value has become. `packages/loops/print.c` knows these numbers too. */
+/**
+ * The forms of a key or value in the output: the stored bytes, bare text, or JSON. The numbers must
+ * match `packages/loops/print.c`.
+ */
 export const STORED = 0
 export const TEXT = 1
 const JSON_FORM = 2
+/** The result for a key or value that the loop does not decode. */
 export const DECLINED = -1
 
 let loop: DecodeLoop | undefined
 
-/** Undefined where WebAssembly cannot run. */
+/** Returns this thread's decode loop, or undefined where WebAssembly cannot run. */
 export function findDecodeLoop(): DecodeLoop | undefined {
   const [loops, input] = [findLoops(), findJsonLoop()]
   return loops && input && (loop ??= new DecodeLoop(loops, input))
 }
 
-/** Decodes keys and values in WebAssembly. All passes share it, so each takes its output before it waits. */
+/**
+ * Decodes keys and values into an output buffer in the module's memory. All readers in a thread
+ * share one instance, so each must call {@link take} before it awaits anything.
+ */
 export class DecodeLoop {
-  /** The size of the output. A caller may lower it, to take back what was added. */
+  /** The number of bytes in the output. A caller may lower it to roll back its additions. */
   length = 0
   readonly #calls: Calls
   readonly #input: JsonLoop
   readonly #memory: Buffer
   readonly #plans: number
   readonly #output: number
-  /** The addresses of plans, and 0 for one that is too large. */
+  /** The address of each loaded plan in the module's memory, or 0 for a plan that is too large. */
   #addresses = new WeakMap<PlanNode, number>()
   #free: number
-  /** Most rows have the plan of the row before, and need no lookup. */
+  /** The plan of the previous call. Most rows have the same one, which saves a lookup. */
   #lastPlan: PlanNode | undefined
   #lastAddress = 0
   readonly #view: DataView
-  /** Most rows repeat the text of the last mark, which is copied four bytes at a time. */
+  /**
+   * The text of the last mark as bytes. Most rows repeat it, and it is copied four bytes at a time.
+   */
   readonly #mark = new DataView(new ArrayBuffer(256))
   #markText = ''
 
@@ -62,7 +84,10 @@ export class DecodeLoop {
     }
   }
 
-  /** Adds a range to the output, decoded by a plan or as it is. Returns its form, or DECLINED. */
+  /**
+   * Appends a range of `window` to the output, decoded by `plan` or else unchanged. Returns the
+   * form of the output, or `DECODE_DECLINED`.
+   */
   add(plan: PlanNode | undefined, window: ByteWindow, start: number, end: number): number {
     const from = this.#input.addressOf(window, start, end)
     const address = plan && this.#addressOf(plan)
@@ -73,7 +98,8 @@ export class DecodeLoop {
         ? this.#calls.decodeCopy(from, end - start, to)
         : this.#calls.decodeValue(address, from, end - start, to)
     if (after === 0) return DECLINED
-    // Only the decoders mark a record whose key or value is a decoded `null`.
+    // A decoded `null` is declined, because only the decoders in TypeScript mark the record so that
+    // it differs from a missing key or value.
     if (plan !== undefined && after > 0 && isNullAt(this.#memory, to, after)) return DECLINED
     this.length = Math.abs(after) - this.#output
     return plan === undefined ? STORED : after < 0 ? TEXT : JSON_FORM
@@ -87,7 +113,11 @@ export class DecodeLoop {
     return this.#lastAddress
   }
 
-  /** Adds a byte, and up to 255 characters of ASCII after their count. The output has slack for them. */
+  /**
+   * Appends the mark that follows a row's value (formats/decode/decoded-rows.ts): the length of
+   * `text` in one byte, `byte`, and `text`, which has at most 255 ASCII characters. The output
+   * always has spare room for a mark.
+   */
   addMark(byte: number, text: string): void {
     const at = this.#output + this.length
     const view = this.#view
@@ -103,18 +133,24 @@ export class DecodeLoop {
     for (let i = 0; i < text.length; i++) this.#mark.setUint8(i, text.charCodeAt(i))
   }
 
-  /** Empties the output. The result is valid until something is added. */
+  /**
+   * Returns the output and empties it. The result is a view that is valid until the next addition.
+   */
   take(): Buffer {
     const output = this.#memory.subarray(this.#output, this.#output + this.length)
     this.length = 0
     return output
   }
 
-  /** Copies a plan into the module's memory. If that is full, all other plans are dropped. */
+  /**
+   * Copies a plan into the module's memory, and returns its address, or 0 if it is too large. If
+   * the memory is full, all other plans are dropped first.
+   */
   #load(plan: PlanNode): number {
     const positions = new Map<readonly PlanNode[] | string, number>([[[plan], 0]])
     let size = 0
-    // The loop also gets to the lists and texts that it adds.
+    // Iterating a Map also visits the entries that are added meanwhile, so this reaches all nested
+    // lists and strings.
     for (const part of positions.keys()) {
       positions.set(part, size)
       size +=
@@ -146,7 +182,7 @@ export class DecodeLoop {
   }
 }
 
-/** The fields of a `Node` in C. */
+/** Returns the int32 fields of the struct `Node` of `packages/loops/decode.h`, in their order. */
 function numbersOf(
   node: PlanNode,
   addressOf: (part?: readonly PlanNode[] | string) => number,

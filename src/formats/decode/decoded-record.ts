@@ -3,22 +3,39 @@ import { RecordView, type ViewedRecord } from '../../sources/read/record-view.ts
 import { type ColumnType, TypedValue } from './column-type.ts'
 import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-text.ts'
 
+/**
+ * A key or value that was decoded in WebAssembly (formats/decode/decode-loop.ts), or undefined if
+ * it was not decoded.
+ */
 type LoopPart = JsonValue | TypedValue | undefined
 
-/** In JSON a decoded `null` looks like a missing key or value, so its record gets one of these members. */
+/**
+ * The members that are added to a record's JSON if its key or value decodes to `null`, which would
+ * otherwise look like a missing key or a tombstone.
+ */
 const NULL_MEMBERS = { key: ',"hasKey":true', value: ',"isTombstone":false' }
 
-/** A record with decoded parts. The formats take its view, so bigints and buffers are made only for a caller that asks. */
+/**
+ * A record whose key and value are replaced by their decoded text. The output formats read its
+ * `view`, so bigints and buffers are created only when a getter is called.
+ */
 export class DecodedRecord implements ViewedRecord {
   readonly view: RecordView
   #keyJson: LogRecord['keyJson']
   #valueJson: LogRecord['valueJson']
+  /**
+   * Further members of the record's JSON, each after a comma, such as `valueType` and
+   * `valueSchemaId`.
+   */
   typesJson: string | undefined
-  /** Why it is unknown whether the filter selects it. Whoever comes to the record throws this. */
+  /**
+   * Set if the filter needs a part that could not be decoded, so that it is unknown whether the
+   * record is selected. The reader throws this error when it reaches the record.
+   */
   failure: Error | undefined
   readonly decoded: { key: unknown; value: unknown } = { key: undefined, value: undefined }
 
-  /** Copies the view, which moves on to the next record. */
+  /** Copies the view, because its owner reuses it for the next record. */
   constructor({ context, offset, timestamp, key, value, headers, sequence }: RecordView) {
     const view = (this.view = new RecordView(context))
     view.offset = offset
@@ -31,8 +48,10 @@ export class DecodedRecord implements ViewedRecord {
   }
 
   /**
-   * Puts the text of what a decoder has made of `bytes` in their place.
-   * @param idJson the member of the record's JSON that names their schema or decoder
+   * Replaces the key or value with the text of `decoded`, which a decoder has returned for the
+   * stored `bytes`.
+   *
+   * @param idJson the member of the record's JSON that names the part's schema or decoder
    */
   replace(part: 'key' | 'value', bytes: Buffer, decoded: unknown, idJson?: string): void {
     const { text, json } = decodedBytesOf(decoded, bytes)
@@ -47,7 +66,10 @@ export class DecodedRecord implements ViewedRecord {
       this.typesJson = (this.typesJson ?? '') + NULL_MEMBERS[part]
   }
 
-  /** Takes the parts of a row that the loop has decoded. The view has their texts already. */
+  /**
+   * Sets the key and value of a row that was decoded in WebAssembly. The view must have their text
+   * already.
+   */
   setParts(key: LoopPart, value: LoopPart, typesJson: string): void {
     this.decoded.key = key
     this.decoded.value = value
@@ -64,7 +86,7 @@ export class DecodedRecord implements ViewedRecord {
     return findJsonRange(this.decoded.value)?.bytes ?? this.#valueJson
   }
 
-  /** The type that a schema gives the value. */
+  /** The column type of the value, or undefined if its decoder gave it none. */
   get schemaType(): ColumnType | undefined {
     return this.decoded.value instanceof TypedValue ? this.decoded.value.type : undefined
   }

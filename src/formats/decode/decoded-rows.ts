@@ -1,18 +1,31 @@
+/**
+ * Builds a table of decoded records with the decode loop, which is the decoder in WebAssembly
+ * (formats/decode/decode-loop.ts). The loop follows a plan, a compiled schema, for each key and
+ * value. `DecodedWindow` is the caller.
+ */
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import { DECLINED, type DecodeLoop, STORED } from './decode-loop.ts'
 import type { PlanChoice } from './plan-choice.ts'
 import type { Plan } from './plan.ts'
 
-/** The loop's output is moved to the table at this size, while it is in the processor's cache. */
+/**
+ * The loop's output is moved to the table when it reaches this size, while it is still in the
+ * processor's cache.
+ */
 const FLUSH_BYTES = 256 * 1024
-/** A table has its positions as int32. */
+/** The size at which a table accepts no more rows, because its positions are int32. */
 const MAX_BYTES = 256 * 1024 * 1024
+/** The maximum length of the text of a mark, which stores that length in one byte. */
 const MAX_MEMBERS_LENGTH = 255
 
-/** The members of a record's JSON that name the types and the schemas of its key and value. */
+/**
+ * Returns the members of a record's JSON that name the types and schemas of its key and value, each
+ * after a comma.
+ */
 export function typesJsonOf(key: Plan | undefined, value: Plan | undefined): string {
-  // Most rows have the plans of the row before, and joining strings for each would be slow.
+  // Most rows have the same plans as the previous row, and joining the strings for each would be
+  // slow.
   if (key !== last.key || value !== last.value)
     last = { key, value, json: [membersOf('key', key), membersOf('value', value)].join('') }
   return last.json
@@ -25,12 +38,16 @@ function membersOf(part: 'key' | 'value', { typeNames, idJson = '' }: Partial<Pl
 }
 
 /**
- * Fills a table with rows of another, whose keys and values the loop decodes. Each row has its key,
- * its value, a mark for `print.c`, and its headers. The mark has the forms of the key and the value
- * in one byte, and then {@link typesJsonOf}.
+ * Fills a table with the decoded rows of a table of stored records. The bytes of a row are its key,
+ * its value, a mark and its headers. The mark is read by `packages/loops/print.c`. It holds the
+ * text of {@link typesJsonOf}, and a byte with the form of the key (low four bits) and of the
+ * value: stored bytes, text or JSON.
  */
 export class DecodedRows {
-  /** By row; undefined for a null, and for a part without a decoder. */
+  /**
+   * The plans of each row's key and value. An entry is undefined if the part is null or has no
+   * decoder.
+   */
   readonly plans: Record<'key' | 'value', (Plan | undefined)[]> = { key: [], value: [] }
   readonly #table: RecordTable
   readonly #loop: DecodeLoop
@@ -49,12 +66,15 @@ export class DecodedRows {
     this.#values = values
   }
 
-  /** The size of the rows so far. */
+  /** The number of bytes of all rows so far, including those that are not flushed yet. */
   get length(): number {
     return this.#table.end + this.#loop.length
   }
 
-  /** Returns false, and adds nothing, for a row that the loop declines. */
+  /**
+   * Decodes a row of `stored` and adds it. Returns false, and adds nothing, if the loop cannot
+   * decode it or the table is full.
+   */
   add(stored: RecordTable, row: number): boolean {
     if (this.#loop.length >= FLUSH_BYTES) this.flush()
     const before = this.#loop.length
@@ -114,7 +134,7 @@ export class DecodedRows {
     return this.#loop.add(use?.plan.root, stored, start + (use?.prefix.length ?? 0), start + length)
   }
 
-  /** What the loop has made of a key or value. */
+  /** Returns the form of a flushed row's key or value, such as `TEXT_FORM`. */
   formOf(row: number, part: 'key' | 'value'): number {
     const table = this.#table
     const forms = table.bytes[table.valueStart(row) + Math.max(table.valueLength(row), 0)] ?? 0

@@ -1,7 +1,10 @@
 /**
- * Avro and Protobuf are decoded to JSON for many batches at once, so the loops that print, filter
- * and fill columns need to know only JSON. The decoders read the first record of each schema and
- * all that the loop declines, so only they find schemas and name errors.
+ * Decodes a window, which is a table with the records of several batches. Avro and Protobuf become
+ * JSON here, so the code that prints, filters and fills columns needs to know only JSON.
+ *
+ * Most rows are decoded by the loop in WebAssembly (formats/decode/decode-loop.ts), which follows a
+ * plan, a compiled schema. The decoders in TypeScript read the first record of each schema and
+ * every record that the loop declines, so only they look up schemas and report errors.
  */
 import type { LogRecord } from '../../records/record.ts'
 import type { RecordFilter } from '../../sources/read/filter.ts'
@@ -16,13 +19,20 @@ import { PlanChoice } from './plan-choice.ts'
 import type { Plan } from './plan.ts'
 import { type Pending, type RecordDecoder, untilDone } from './record-decoder.ts'
 
-/** A window takes no further batch at this size, because JSON can be many times as large as Avro. */
+/**
+ * The decoded size at which a window accepts no further batch. A limit is needed because JSON can
+ * be many times as large as Avro.
+ */
 const WINDOW_BYTES = 256 * 1024
 
 /**
- * The selected rows of a stored window, decoded. The table has the text of what the loop decodes.
- * Any other row is empty there, and the decoders make an object of it. They may wait, fail or give
- * a note, so they see a batch only when it is the first of the window, and is certainly wanted.
+ * The selected rows of a window of stored records, decoded. The table holds the text of the rows
+ * that the loop decodes. Any other row is empty in the table, and is decoded to a `DecodedRecord`
+ * in TypeScript.
+ *
+ * Those decoders may wait, fail or print a note, which must not happen for a batch that the reader
+ * never reaches. They therefore run only on the first batch of the window, and the window ends
+ * before any later batch that needs them.
  */
 export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
   override readonly hasMarks = true
@@ -30,11 +40,18 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
   readonly #decoder: RecordDecoder
   readonly #keys: PlanChoice | undefined
   readonly #values: PlanChoice | undefined
-  /** Undefined if a decoder has no plans. */
+  /**
+   * The writer of the rows that the loop decodes. It is undefined if the loop cannot be used: a
+   * decoder has no plans, headers are decoded, or WebAssembly cannot run.
+   */
   readonly #rows: DecodedRows | undefined
   readonly #storedRows: number[] = []
-  /** The objects by row, up to the last one. */
+  /**
+   * The records that were decoded in TypeScript, indexed by row. The array ends at the last such
+   * row.
+   */
   readonly #objects: (DecodedRecord | undefined)[] = []
+  /** The record that {@link viewOf} reuses for all rows that the loop has decoded. */
   #shared: DecodedRecord | undefined
 
   constructor(stored: RecordWindow, decoder: RecordDecoder, filter: RecordFilter | undefined) {
@@ -51,7 +68,10 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     this.#rows = loop && new DecodedRows(this.table, loop, this.#keys, this.#values)
   }
 
-  /** Takes the next batches of the stored window, at least one. */
+  /**
+   * Replaces the rows with the next batches of the stored window, at least one. Returns a promise
+   * if a decoder has to wait.
+   */
   fill(): Pending {
     this.table.clearFor(this.stored.table)
     this.row = this.#objects.length = 0
@@ -59,17 +79,20 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return untilDone(() => this.#addSome())
   }
 
-  /** The row of {@link stored} that a row was decoded from. */
+  /** Returns the row of {@link stored} from which a row was decoded. */
   storedRowOf(row: number): number {
     return this.#storedRows[row] ?? 0
   }
 
-  /** The stored window has further rows for {@link fill}. */
+  /** Whether the stored window has further rows for {@link fill}. */
   get hasRest(): boolean {
     return this.stored.row < this.stored.table.rowCount
   }
 
-  /** Adds rows up to the end, or up to one for which a decoder has to be awaited. */
+  /**
+   * Adds rows until the window is complete, or until a decoder has to be awaited. In that case it
+   * returns the promise, and must be called again afterwards.
+   */
   #addSome(): Pending {
     const { stored, table } = this
     const rows = this.#rows
@@ -143,7 +166,10 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     return this.#withParts(this.#shared, row).view
   }
 
-  /** The views share one record. A caller that iterates gets one for each row, because it may keep them. */
+  /**
+   * Yields a separate record for each selected row, because the caller may keep them.
+   * {@link viewOf} reuses one record instead.
+   */
   *[Symbol.iterator](): Generator<DecodedRecord, void, void> {
     for (let row = this.nextRow(); row >= 0; row = this.nextRow())
       yield this.#objectAt(row) ?? this.#withParts(new DecodedRecord(super.viewOf(row)), row)
@@ -171,7 +197,8 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     if (type === undefined) return json
     if (this.#rows?.formOf(row, part) === TEXT)
       return new TypedValue(() => json.bytes.toString(), type)
-    // JSON does not tell bytes from a text, so whoever needs the value gets it from the decoder.
+    // The JSON does not distinguish bytes from text, so the value is read again by the decoder if
+    // it is needed.
     const read = (): unknown =>
       this.#decoder.valueAt(this.stored.table, this.storedRowOf(row), part)
     return new TypedJson(read, type, json)

@@ -1,6 +1,9 @@
 import { decoderModules, type DecodingOptions } from './decoding.ts'
 
-/** The modules and schemas on the disk that decoders may read. */
+/**
+ * Returns the paths of the decoder modules and schema files that these options may cause to be
+ * read, so that a command can avoid overwriting them.
+ */
 export async function decoderFiles(options: DecodingOptions): Promise<string[]> {
   const { keySchema, valueSchema } = options
   const modules = decoderModules(options)

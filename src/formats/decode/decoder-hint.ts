@@ -1,3 +1,8 @@
+/**
+ * Guesses from a record's bytes which decoder the user has forgotten. A filter such as `--key`
+ * compares text, so it misses keys and values that are in a binary format. The hints are phrased to
+ * follow the name of a topic.
+ */
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -10,7 +15,7 @@ import { MIRROR_MAKER_DECODERS, type MirrorMakerDecoder, readMirrorMaker } from 
 import { namesSchema } from './schema-ids.ts'
 import { findWindow, WINDOW_KINDS } from './windowed-key.ts'
 
-/** The names of the decoders that a search has already. */
+/** The names of the decoders that the user has chosen. */
 interface Given {
   readonly keyDecoder?: string | undefined
   readonly valueDecoder?: string | undefined
@@ -18,19 +23,26 @@ interface Given {
 }
 
 const CONNECT_START = /^\s*\{\s*"schema"\s*:\s*(?:\{\s*"type"|null\s*,\s*"payload")/
-/** Text keys may have tabs and line breaks, but Avro and Protobuf begin with such bytes. */
+/**
+ * Matches a key that is plain text. It may contain tabs and line breaks, but not at its start,
+ * because Avro and Protobuf begin with such bytes.
+ */
 const TEXT_KEY = /^(?:\P{Cc}[\P{Cc}\t\n\r]*)?$/u
+/** The decoder of the numbers that have each size in bytes. */
 const NUMBERS: Readonly<Record<number, string>> = { 4: 'int', 8: 'long' }
 
-/** A key that a filter cannot see into. */
+/** The description of a key that a filter cannot match until it is decoded. */
 export interface EncodedKey {
-  /** Names the decoder, in words that follow the name of a topic. */
+  /** The hint that suggests a decoder, phrased to follow the name of a topic. */
   readonly hint: string
-  /** The key names or carries a schema, so it is not just stray bytes. */
+  /** Whether the key names or embeds a schema, which shows that it is not just stray bytes. */
   readonly hasSchema: boolean
 }
 
-/** Says why a filter may miss a stored record, and guesses the decoder that would help. */
+/**
+ * Returns a hint that says why the filter may miss a stored record and which decoder would help, or
+ * undefined if the record gives no reason for one.
+ */
 export function decoderHint(
   record: LogRecord,
   { keys, keyPattern, valuePattern, conditions, headers }: FilterOptions,
@@ -57,13 +69,17 @@ export function decoderHint(
 }
 
 /**
- * Tells whether a key needs a decoder before a filter can judge it. A key that is wanted as its stored bytes needs none.
- * @param record as the filter has seen it. A decoder that has failed, or has only made text of the bytes, leaves the key encoded.
+ * Describes the record's key if it must be decoded before the filter can match it, and otherwise
+ * returns undefined. A key needs no decoder if the filter asks for its stored bytes.
+ *
+ * @param record the record as the filter has seen it. Its key is still encoded if a decoder has
+ * failed, or has only converted the bytes to text.
  */
 export function findEncodedKey(record: LogRecord, { keys }: FilterOptions): EncodedKey | undefined {
   const key = record.innerKey ?? record.key
   if (key === null) return undefined
-  // A regular expression sees all of Connect's JSON, and so does a wanted key of that form.
+  // A regular expression can search Connect's JSON as it is, and a key that the user gives in that
+  // form can match too.
   if (isConnectJson(key) && (keys?.some(isConnectJson) ?? true)) return undefined
   if (!isTextKey(key) && keys?.every(isTextKey) === false) return undefined
   const headers = record.keyJson === undefined ? record.headers : []
@@ -83,7 +99,7 @@ function mirrorMakerHint(record: LogRecord, wantsKeys: boolean): string | undefi
 
 function windowHint(key: Buffer, keyDecoder = 'string'): string | undefined {
   const windowed = guessWindowed(key)
-  // A module, whose path has a dot or a slash, may read the window itself.
+  // A decoder module, whose path has a dot or a slash, may read the window itself.
   if (windowed === undefined || /[./]/.test(keyDecoder)) return undefined
   const given = keyDecoder.split(':').at(-1)
   const inner = keepsText(given) && windowed.inner !== 'string' ? windowed.inner : given
@@ -99,7 +115,8 @@ function keyHint(key: Buffer, headers: readonly RecordHeader[]): string | undefi
     const isInHeader = bytes === key
     const decoder = guessFramed(bytes, isInHeader ? Buffer.concat([indexes, bytes]) : bytes)
     if (isInHeader && decoder === 'json-schema') return undefined
-    // A schema's decoder goes first because it fails for a number, whereas `long` would take any eight bytes.
+    // The schema's decoder is suggested first because it fails for a number, whereas `long` would
+    // accept any eight bytes.
     const number = isInHeader ? undefined : NUMBERS[key.length]
     return `has keys that are not text; try --key-decoder ${decoder}${number ? ` (or ${number}, if they are numbers)` : ''}`
   }
@@ -112,12 +129,14 @@ function keyHint(key: Buffer, headers: readonly RecordHeader[]): string | undefi
 }
 
 /**
- * Guesses the format of what follows a schema id.
- * @param withIndexes the same bytes after the message indexes of Protobuf, if there are any
+ * Guesses the decoder for the bytes that follow a schema id.
+ *
+ * @param withIndexes the same bytes, preceded by Protobuf's message indexes if there are any
  */
 function guessFramed(bytes: Buffer, withIndexes: Buffer): string {
   if (/^(?:\{\s*"|".*"$|-?\d+$)/s.test(bytes.toString('latin1'))) return 'json-schema'
-  // The first message of a schema has the index 0, and its first field is a number (8) or a text (10).
+  // The first message of a schema has the index 0, and the tag of its field 1 is 8 for a number or
+  // 10 for a string.
   const [index, tag] = withIndexes
   return index === 0 && (tag === 8 || tag === 10) ? 'protobuf' : 'avro'
 }
@@ -135,11 +154,14 @@ function partHint(part: 'key' | 'value', bytes: Buffer): string | undefined {
     : undefined
 }
 
-/** Several layouts can fit a key, so one that leaves a text goes first. */
+/**
+ * Guesses the window kind of a Kafka Streams key, and the decoder of its inner key. If several
+ * layouts fit, one whose inner key is text is preferred.
+ */
 function guessWindowed(key: Buffer): { readonly kind: string; readonly inner: string } | undefined {
   const all = WINDOW_KINDS.flatMap((kind) => {
     const inner = findWindow(kind, key)?.inner
-    // The zeros of a schema's id also pass for the start of a time.
+    // The leading zeros of a schema id can be mistaken for the start of a timestamp.
     const isInId = inner !== undefined && inner.length < 4 && inner[0] === 0
     return inner?.length && !isInId ? [{ kind, inner: guess(inner) }] : []
   })
@@ -165,11 +187,15 @@ function fits(name: MirrorMakerDecoder, { key, value }: LogRecord): boolean {
   }
 }
 
+/** Whether a decoder leaves the stored text as it is. That also holds if no decoder is given. */
 export function keepsText(decoder = 'string'): boolean {
   return /^(?:string|json)$/i.test(decoder)
 }
 
-/** Small numbers are valid UTF-8, but they have zero bytes. */
+/**
+ * Whether bytes are UTF-8 without zero bytes. Small binary numbers are valid UTF-8 too, but they
+ * contain zeros.
+ */
 function isText(bytes: Wanted): boolean {
   return typeof bytes === 'string' || (isUtf8(bytes) && !bytes.includes(0))
 }

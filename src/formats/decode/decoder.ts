@@ -1,3 +1,8 @@
+/**
+ * Resolves the name that `--key-decoder` or `--value-decoder` gives to a built-in decoder or to the
+ * user's module. A decoder that has `findPlanRule` can hand further records to a faster decoder in
+ * WebAssembly (formats/decode/plan.ts).
+ */
 import { isUtf8 } from 'node:buffer'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -21,8 +26,10 @@ import type { Decoder, DecoderContext, DecoderFactory } from './source.ts'
 import { nameLike } from '../../base/text/name-like.ts'
 
 /**
- * What keys and values are, by Kafka's serializers: numbers are big-endian, a UUID is its text or 16 bytes. `avro`, `protobuf` and
- * `json-schema` are those of Confluent's Schema Registry, with or without it, and `schema` is whichever of them a record's schema needs.
+ * The names of the built-in decoders. The simple ones follow Kafka's serializers: numbers are
+ * big-endian, and a UUID is its text or 16 bytes. `avro`, `protobuf` and `json-schema` read the
+ * formats of Confluent's Schema Registry, with or without a registry. `schema` chooses among those
+ * three by each record's schema.
  */
 export const DECODERS = [
   'json',
@@ -51,7 +58,7 @@ const JSON_PLAN: Plan = { root: { kind: 'whole json' } }
 const TEXT: ColumnType = { kind: 'string' }
 const TEXT_PLAN: Plan = { root: { kind: 'whole text' }, type: TEXT }
 
-/** The decoders without a schema whose work the loop can do. */
+/** The plans of the schemaless decoders whose work can be done in WebAssembly. */
 const PLANS: Readonly<Partial<Record<DecoderName, FindPlanUse>>> = {
   json: alwaysPlan(JSON_PLAN),
   string: alwaysPlan(TEXT_PLAN),
@@ -62,9 +69,12 @@ const PLANS: Readonly<Partial<Record<DecoderName, FindPlanUse>>> = {
 }
 
 /**
- * The decoder of a name, or of a module: a path with a slash or a dot, whose default export is a {@link Decoder}.
+ * Returns the factory of a decoder. `name` is a built-in name or the path of a module, and may have
+ * a window kind before it, as in `session:string`. A path must contain a slash or a dot, and the
+ * module's default export is a {@link Decoder}.
  *
- * Throws InvalidArgumentError for another name, a missing schema, and a module that cannot be loaded.
+ * Throws InvalidArgumentError for an unknown name, a missing schema, or a module that cannot be
+ * loaded.
  */
 export async function decoderOf(name: string, options: DecoderOptions): Promise<DecoderFactory> {
   const [prefix = '', ...rest] = name.split(':')
@@ -92,7 +102,10 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
   return Object.assign(() => decoder, { typesOf: jsonSchemaTypes(options) })
 }
 
-/** JSON needs no schema to be decoded, so only the columns of an export look for one. */
+/**
+ * Returns `typesOf` for the decoder `json-schema`. Decoding JSON needs no schema, so schemas are
+ * looked up only when an export needs its columns.
+ */
 function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['typesOf']> {
   let places: SchemaPlaces | undefined
   return async (source, subject) => {
@@ -104,7 +117,11 @@ function jsonSchemaTypes(options: DecoderOptions): NonNullable<DecoderFactory['t
   }
 }
 
-/** Decodes each key or value by the schema that it names. Many topics have schemas beside keys of text, or after values of plain JSON. */
+/**
+ * Returns the factory of the decoder `schema`, which decodes each key or value by the schema that
+ * it names. A key that names none is read as text, and such a value as JSON, because many topics
+ * have text keys or began with plain JSON values.
+ */
 async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactory> {
   const framedOf = await (await import('./schema-decoders.ts')).schemaDecoders(undefined, options)
   if (options.schema !== undefined && findFile(options.schema)?.isDirectory() === false)
@@ -129,7 +146,10 @@ async function anySchemaDecoders(options: DecoderOptions): Promise<DecoderFactor
   return Object.assign(decoderFor, { typesOf: framedOf.typesOf })
 }
 
-/** Chooses between Avro and Connect's JSON for each key or value. Only Avro needs a source of schemas. */
+/**
+ * Returns the factory of the decoder `debezium`, which chooses between Avro and Connect's JSON for
+ * each key or value. Only Avro needs a source of schemas.
+ */
 async function debeziumDecoders(options: DecoderOptions): Promise<DecoderFactory> {
   const avroOf = await decoderOf('avro', { ...options, dialect: 'debezium' })
   const json = (await import('./connect.ts')).connectDecoder('debezium')
@@ -147,7 +167,10 @@ async function debeziumDecoders(options: DecoderOptions): Promise<DecoderFactory
   return Object.assign(decoderFor, { typesOf: avroOf.typesOf })
 }
 
-/** The path of the module that {@link decoderOf} loads for a name. */
+/**
+ * Returns the path of the module that {@link decoderOf} loads for a name, or undefined for a
+ * built-in decoder.
+ */
 export function findDecoderModule(name: string): string | undefined {
   const [prefix = '', ...rest] = name.split(':')
   if (nameLike(prefix, WINDOW_KINDS) !== undefined) return findDecoderModule(rest.join(':'))

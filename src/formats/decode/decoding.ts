@@ -1,3 +1,8 @@
+/**
+ * The entry point of decoding for commands and the library. It loads the decoders that the options
+ * name, and returns the functions with which a read wraps its record sources. A "part" is the key
+ * or the value of a record, or here also a header.
+ */
 import { basename } from 'node:path'
 import { findFile } from '../../base/platform/file-identity.ts'
 import type { Decoding, DecodingMessage } from '../../sources/read/decoding.ts'
@@ -22,24 +27,40 @@ import type { Decoders } from './record-decoder.ts'
 import { findTableSources } from './table-source.ts'
 import { truncationCheck } from './truncations.ts'
 
-/** How keys and values are decoded. The names are those of the flags of `kafkats read`. */
+/**
+ * The options that choose how keys and values are decoded. Their names are those of the flags of
+ * `kafkats read`.
+ */
 export interface DecodingOptions {
   /**
-   * `json`, `string`, `int`, `long`, `double`, `uuid`, `hex`, `avro`, `protobuf`, `json-schema`,
-   * `schema`, `connect`, `debezium`, `checkpoints`, `offset-syncs`, `heartbeats`, or the path of a module.
-   * By default it is the one that `valueSchema` or `schemaRegistry` needs.
+   * The decoder of values: `json`, `string`, `int`, `long`, `double`, `uuid`, `hex`, `avro`,
+   * `protobuf`, `json-schema`, `schema`, `connect`, `debezium`, `checkpoints`, `offset-syncs`,
+   * `heartbeats`, or the path of a module. The default is the decoder that `valueSchema` or
+   * `schemaRegistry` needs.
    */
   readonly valueDecoder?: string | undefined
-  /** The same, and for Kafka Streams with `window:`, `window-store:` or `session:` in front. */
+  /**
+   * The decoder of keys, with the same choices as `valueDecoder`. For the windowed keys of Kafka
+   * Streams, put `window:`, `window-store:` or `session:` in front.
+   */
   readonly keyDecoder?: string | undefined
-  /** For keys and values alike: `debezium`, or MirrorMaker's `checkpoints`, `offset-syncs` or `heartbeats`. */
+  /**
+   * One decoder for both keys and values: `debezium`, or MirrorMaker's `checkpoints`,
+   * `offset-syncs` or `heartbeats`.
+   */
   readonly decoder?: string | undefined
-  /** Decoders by the names of headers, whose values then come as text. */
+  /**
+   * The decoders of headers, keyed by the header's name. The values of these headers are returned
+   * as text.
+   */
   readonly headerDecoders?: Readonly<Record<string, string>> | undefined
-  /** A file, a directory with a file for each id, or `_schemas-0`; by default the topic `_schemas` beside the partition. */
+  /**
+   * The schema of the values: a file, a directory with a file for each id, or a partition directory
+   * `_schemas-0`. The default is the topic `_schemas` beside the partition that is read.
+   */
   readonly valueSchema?: string | undefined
   readonly keySchema?: string | undefined
-  /** The URL of a registry to ask for schemas, or those of its servers with commas between them. */
+  /** The URL of a schema registry, or the comma-separated URLs of its servers. */
   readonly schemaRegistry?: string | undefined
   /**
    * The file of `--command-config`, which may have the registry's login.
@@ -59,7 +80,10 @@ export function isPairDecoder(name: string | undefined): name is PairDecoder {
   return PAIR_DECODERS.some((each) => each === name)
 }
 
-/** Names the decoders of keys and values that such a `decoder` stands for, or that their schemas need. */
+/**
+ * Returns the options with `keyDecoder` and `valueDecoder` filled in, from `decoder` if that covers
+ * both, and otherwise from the schemas that are given.
+ */
 export function withPartDecoders<O extends DecodingOptions>(options: O): O {
   const { decoder, keyDecoder = decoder, valueDecoder = decoder } = options
   return isPairDecoder(decoder)
@@ -69,15 +93,25 @@ export function withPartDecoders<O extends DecodingOptions>(options: O): O {
 
 type Part = 'key' | 'value'
 
+/**
+ * A `Decoding` that can also find the column types for an export
+ * (formats/decode/declared-types.ts).
+ */
 export interface TypedDecoding extends Decoding {
-  /** @param stored the partitions before any record is chosen */
+  /** @param stored the partitions with all their records, before any selection */
   readonly declaredTypes: (stored: readonly RecordSource[]) => FindDeclaredType
 }
 
-/** Gives the decoders of a partition, whose schemas may lie beside it. */
+/**
+ * Returns the decoders for a partition. They depend on the partition because its schemas may be
+ * stored beside it.
+ */
 export type DecodersOf = (source: Parameters<DecoderFactory>[0]) => Decoders
 
-/** Undefined if none is named. Throws InvalidArgumentError for a decoder or schema that is missing. */
+/**
+ * Loads the decoders that the options name, or returns undefined if they name none. Throws
+ * InvalidArgumentError for a missing decoder or schema.
+ */
 export function loadDecoders(
   options: DecodingOptions,
   onNote: (text: string) => void,
@@ -126,14 +160,21 @@ async function decodersWith(
   return Object.assign(decodersOf, { key, value })
 }
 
-/** A row names a decoder that changes the bytes, so that an import does not take its text for them. */
+/**
+ * Returns the member `keyDecoder` or `valueDecoder` for a record's JSON, or undefined if the
+ * decoder keeps the stored bytes. The member prevents an import from mistaking the decoded text for
+ * the original bytes.
+ */
 function nameJsonOf(options: DecodingOptions, part: Part): string | undefined {
   const name = basename(options[`${part}Decoder`] ?? 'json').toLowerCase()
   const keepsBytes = /^(?:json|string|uuid|(?:json.?)?schema)$/.test(name)
   return keepsBytes ? undefined : `,"${part}Decoder":${JSON.stringify(name)}`
 }
 
-/** One flag decodes both parts with `debezium`, so a directory of schemas serves both too. */
+/**
+ * Returns `valueSchema` if the keys should use it too. `debezium` decodes keys and values with one
+ * flag, so one directory of schemas serves both.
+ */
 function findSharedSchemas({
   keyDecoder,
   valueSchema,
@@ -143,7 +184,10 @@ function findSharedSchemas({
   return findFile(valueSchema)?.isDirectory() ? valueSchema : undefined
 }
 
-/** {@link loadDecoders} for sources of records. */
+/**
+ * Loads the decoders as {@link loadDecoders} does, and returns the functions that apply them to
+ * record sources.
+ */
 export function decodingOf(
   options: DecodingOptions,
   onNote: (text: string) => void,
@@ -151,12 +195,15 @@ export function decodingOf(
   return decodingWith(options, new DecoderFindings(onNote))
 }
 
-/** The decoders of a worker. */
+/**
+ * Recreates the decoding in a worker thread, from the options and the cached state that the main
+ * thread has sent.
+ */
 export function copiedDecoding({ options, findings }: DecodingMessage): Promise<Decoding> {
   return decodingWith(options, new DecoderFindings(undefined, findings))
 }
 
-/** The paths of the user's own decoders. */
+/** Returns the paths of the user's decoder modules. */
 export function decoderModules({
   keyDecoder,
   valueDecoder,
@@ -204,7 +251,7 @@ async function decodingWith(
         if (!name || !factory) return met.part === 'key' ? findBinaryKeys(stored) : undefined
         const aside = async (): ReturnType<PartDecoder['aside']> =>
           factoryOf(options, findings.aside(), met.part, name)
-        // Only values tell what plain JSON or a module gives.
+        // The type of plain JSON, or of a module's results, can only be inferred from values.
         const mayDeclare = findDecoderModule(name) === undefined && !/^json$/i.test(name)
         const decoder = { factory, hasSchemas: readsSchemas(name), aside }
         const declared = mayDeclare ? await findDeclaredType(stored, decoder, met) : undefined

@@ -7,13 +7,16 @@ import { readDescriptor } from '../../schema-types/protobuf/read-descriptor.ts'
 import { protobufRoot } from '../../schema-types/protobuf/root.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
-/** `readDescriptor` takes the bytes of one file, and does not return its path. */
+/**
+ * A schema that splits a descriptor set into its files and reads their paths. `readDescriptor`
+ * needs the bytes of a single file, and does not return its path.
+ */
 const OUTLINE = `syntax = "proto3"; import "google/protobuf/descriptor.proto";
   message Files { repeated bytes files = 1; } message File { string path = 1; }`
 
 /**
- * One file of a `FileDescriptorSet` with its imports, as text. It is the file that has `message`,
- * or else the last one that no other imports.
+ * Converts one file of a compiled Protobuf `FileDescriptorSet`, with its imports, to `.proto` text.
+ * It chooses the file that defines `message`, or else the last file that no other one imports.
  */
 export async function schemaOfDescriptorSet(
   bytes: Buffer,
@@ -37,7 +40,7 @@ export async function schemaOfDescriptorSet(
   const schemaAt = (at: string): Schema | undefined => {
     const file = files.get(at)
     if (file === undefined || schemas.has(at)) return schemas.get(at)
-    // This ends a cycle of imports.
+    // The placeholder stops the recursion at a cycle of imports.
     schemas.set(at, undefined)
     const references = file.imports.flatMap(({ path: name }) => {
       const schema = schemaAt(name)
@@ -50,7 +53,7 @@ export async function schemaOfDescriptorSet(
   return schema
 }
 
-/** The files by their paths, without the well-known types that are built in. */
+/** Returns the files of the set, keyed by path, without the well-known types that are built in. */
 async function filesOf(set: Buffer): Promise<Map<string, ProtoFile>> {
   const { root } = await protobufRoot({ text: OUTLINE, references: [] }, protobuf)
   const decode = (name: string, bytes: Buffer): unknown => root.lookupType(name).decode(bytes)

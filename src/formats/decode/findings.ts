@@ -1,12 +1,20 @@
 import { giveUp } from '../../sources/read/pieces/job.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
-/** Gives a note, unless one of that kind was given. By default each text is a kind. */
+/**
+ * Prints a note, unless one of the same kind was printed before. By default each distinct text is
+ * its own kind.
+ */
 export type NoteOnce = (text: string, kind?: string) => void
 
 /**
- * All that decoders learn from records: schemas, first ids and the notes that they have given. A worker gets a copy, and gives up a
- * piece that adds to it. So only the command reads schemas, asks a registry and gives notes.
+ * The cache of everything that decoders learn while they read: schemas, the first schema ids, and
+ * the notes that were printed. The scopes that {@link of} creates share one map.
+ *
+ * A worker thread gets a copy. If a piece, which is the range of a partition that a worker
+ * processes (sources/read/pieces/pieces.ts), adds to the copy, the worker gives the piece up and
+ * the main thread reads it. Only the main thread therefore loads schemas, asks a registry and
+ * prints notes.
  */
 export class DecoderFindings {
   readonly entries: Map<string, unknown>
@@ -24,21 +32,31 @@ export class DecoderFindings {
     this.#prefix = prefix
   }
 
+  /** Whether this is a worker's copy. */
   get isCopy(): boolean {
     return this.#onNote === undefined
   }
 
-  /** Those of one decoder or schema. */
+  /**
+   * Returns a nested scope for one decoder or schema, whose names cannot collide with those of
+   * other scopes.
+   */
   of(name: string): DecoderFindings {
     return new DecoderFindings(this.#onNote, this.entries, `${this.#prefix}${name}\n`)
   }
 
-  /** A copy for records that the user has not asked for. It gives no notes, and what it learns stays its own. */
+  /**
+   * Returns an independent copy for decoding records that the user has not selected. It prints no
+   * notes, and its new entries do not reach this cache.
+   */
   aside(): DecoderFindings {
     return new DecoderFindings(() => undefined, new Map(this.entries), this.#prefix)
   }
 
-  /** The first value that was found under a name. */
+  /**
+   * Returns the value that is cached under `name`, or else calls `find` and caches its result. An
+   * undefined result is not cached.
+   */
   first<T>(name: string, find: () => T): T {
     const key = this.#prefix + name
     const value = (this.entries.get(key) as T | undefined) ?? find()
@@ -57,8 +75,12 @@ export class DecoderFindings {
     })
   }
 
+  /**
+   * Returns the schema of this scope, which is loaded at most once. A worker that lacks it gives up
+   * its piece.
+   */
   async schema(load: () => Promise<Schema>): Promise<Schema> {
-    // A file may be a pipe, which can be read only once.
+    // The schema file may be a pipe, which can be read only once.
     const loaded = this.isCopy || this.has('schema') ? undefined : await load()
     return this.first('schema', () => loaded ?? giveUp())
   }

@@ -3,15 +3,18 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import type { RecordHeader } from '../../records/record.ts'
 
 /**
- * How Confluent's serializers name the schema of a key or value.
+ * Reads and writes the framing with which Confluent's serializers name the schema of a key or
+ * value. It has two forms:
  *
- *   0, id int32             Protobuf: then the indexes of the message
- *   1, 16 bytes of a GUID   Protobuf: likewise
+ *   0, id int32             followed by the message indexes for Protobuf
+ *   1, 16 bytes of a GUID   followed by the message indexes for Protobuf
  *
- * Either stands in front of the bytes, or in a header `__key_schema_id` or `__value_schema_id`. A serializer adds its header to those of
- * a record that is passed on, so the last one counts.
+ * The frame precedes the data, or is the value of a header `__key_schema_id` or
+ * `__value_schema_id`. A serializer appends its header to those of a record that is forwarded, so
+ * the last such header counts.
  *
- * The indexes are zigzag varints: how many, then each; a single 0 stands for the first message.
+ * The indexes are zigzag varints: their count, and then each index. A single 0 stands for the first
+ * message.
  */
 
 const ID_MAGIC = 0
@@ -24,24 +27,34 @@ export const SCHEMA_HEADERS = {
   value: Buffer.from('__value_schema_id'),
 }
 
-/** The schema that bytes are written with, and the bytes without it. */
+/** A key or value that is split into the id of its schema and its data. */
 export interface FramedBytes {
-  /** The id as digits, or the GUID; undefined if neither the bytes nor a header name a schema. */
+  /**
+   * The schema id in decimal digits, or the GUID. It is undefined if neither the bytes nor a header
+   * name a schema.
+   */
   readonly schema: string | undefined
   readonly bytes: Buffer
-  /** What follows the id: in a header, the indexes of a Protobuf message; else the same as `bytes`. */
+  /**
+   * The bytes that begin with Protobuf's message indexes: the rest of the header if the id is in a
+   * header, and otherwise the same as `bytes`.
+   */
   readonly indexes: Buffer
-  /** The header was that of AWS Glue, and not Confluent's. */
+  /** Set if the framing is that of AWS Glue, and not Confluent's. */
   readonly isGlue?: true
 }
 
-/** The bytes that name an id in front of a key or value. */
+/** Returns the five bytes that name a schema id in front of a key or value. */
 export function frameOf(id: number): Buffer {
   const frame = zeroedBuffer(ID_BYTES).fill(ID_MAGIC)
   frame.writeInt32BE(id, 1)
   return frame
 }
 
+/**
+ * Splits a key or value into its schema id and its data. A header takes precedence over a prefix.
+ * If there is no prefix to remove, `bytes` of the result is the same object as the argument.
+ */
 export function unframe(
   bytes: Buffer,
   headers: readonly RecordHeader[],

@@ -19,7 +19,10 @@ const PLAIN = 0
 const ZLIB = 5
 const HEADER_BYTES = 18
 
-/** The decoded records of a batch are in memory together, so they share one limit. */
+/**
+ * The budget for the decompressed keys and values of one batch. They share it because they are in
+ * memory together.
+ */
 export interface DecompressionLimit {
   readonly maxBytes: number
   usedBytes: number
@@ -33,7 +36,10 @@ export function hasGlueHeader(bytes: Buffer): boolean {
   )
 }
 
-/** Takes bytes that have Glue's header. Throws if the data cannot be decompressed. */
+/**
+ * Splits bytes that have Glue's header into the schema's UUID and the decompressed data. Throws if
+ * the data is damaged or exceeds `limit`.
+ */
 export function unframeGlue(whole: Buffer, limit: DecompressionLimit): FramedBytes {
   const data = whole.subarray(HEADER_BYTES)
   const bytes = whole[1] === ZLIB ? inflated(data, limit) : data
@@ -45,7 +51,8 @@ function inflated(data: Buffer, limit: DecompressionLimit): Buffer {
     const room = Math.min(limit.maxBytes - limit.usedBytes, constants.MAX_LENGTH)
     const bytes = inflateSync(data, { maxOutputLength: Math.max(room, 1) })
     limit.usedBytes += bytes.length
-    // A small result is a view of a whole chunk of zlib, which each record would keep in memory.
+    // A small result is a view of a whole zlib output chunk. It is copied so that each record does
+    // not keep such a chunk in memory.
     return bytes.buffer.byteLength > 2 * bytes.length ? Buffer.from(bytes) : bytes
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_BUFFER_TOO_LARGE') throw error

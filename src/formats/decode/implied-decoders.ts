@@ -13,8 +13,9 @@ interface Given {
 }
 
 /**
- * Gives keys and values that have a schema but no decoder the one that their schema needs. A registry has the schemas of both, unless
- * it was given for a decoder that the user has named.
+ * Returns the options with a decoder filled in for keys or values that have a schema but no
+ * decoder. `schemaRegistry` implies the decoder `schema` for both, unless the user has named a
+ * decoder for values, or another decoder that uses schemas.
  */
 export function withImpliedDecoders<O extends Given>(options: O): O {
   const { keyDecoder, valueDecoder, decoder = 'auto', headerDecoders = {} } = options

@@ -4,14 +4,25 @@ import { afterString, afterValue, QUOTE, stringAt } from '../../base/text/json-s
 /** The start of a member that an object does not have. */
 export const ABSENT = -1
 
-/** Finds the values of known names in objects of checked JSON without blanks. As in `JSON.parse`, the last of a name counts. */
+/**
+ * Locates the values of a fixed set of names in JSON objects, without parsing them. The JSON must
+ * be valid and compact, which means without whitespace. As in `JSON.parse`, the last occurrence of
+ * a name counts.
+ */
 export class JsonMembers {
-  /** Where the value of each name begins in the last object, or {@link ABSENT}. */
+  /**
+   * The position at which each name's value begins in the object that {@link find} saw last, or
+   * {@link ABSENT}.
+   */
   readonly starts: Int32Array
   readonly ends: Int32Array
   readonly #quotedNames: readonly Buffer[]
   readonly #indexes: ReadonlyMap<string, number>
-  /** The name that came first, and then the one that followed each name. Most objects have the order of the one before. */
+  /**
+   * The predicted order of the names: entry 0 is the index of the first name, and entry `i + 1`
+   * that of the name that last followed name `i`. Most objects have the same order as the previous
+   * one.
+   */
   readonly #following: Int32Array
 
   constructor(names: readonly string[]) {
@@ -22,7 +33,10 @@ export class JsonMembers {
     this.#following = new Int32Array(names.length + 1)
   }
 
-  /** Finds the members of the object in a range. Returns false at a name that is not known. */
+  /**
+   * Sets `starts` and `ends` for the object in a range. Returns false, and leaves them incomplete,
+   * if the object has an unknown name.
+   */
   find(bytes: Buffer, start: number, end: number): boolean {
     const { starts, ends } = this
     for (let i = 0; i < starts.length; i++) starts[i] = ABSENT
@@ -43,7 +57,10 @@ export class JsonMembers {
   }
 }
 
-/** Up to `most` names of such an object, in the order in which `JSON.parse` has them. */
+/**
+ * Returns up to `maxCount` member names of the valid, compact JSON object in a range, in the order
+ * that `JSON.parse` would give them.
+ */
 export function namesAt(bytes: Buffer, start: number, end: number, most: number): string[] {
   const names = new Set<string>()
   for (let at = start + 1; at < end && bytes[at] === QUOTE && names.size < most;) {

@@ -1,3 +1,7 @@
+/**
+ * Derives a column type (formats/decode/column-type.ts) from a JSON Schema, so that an export has
+ * the columns that the schema declares.
+ */
 import { type JsonNode, memberOf } from '../../schema-types/json/parse.ts'
 import { type Json, JsonNumber } from '../../schema-types/json-tree.ts'
 import { parseSchema } from '../../schema-types/parsed-schema.ts'
@@ -14,8 +18,9 @@ const SCALARS = new Map<unknown, ColumnType>([
 ])
 
 /**
- * What a JSON Schema leaves open is JSON, and so are a map and a schema inside itself. If that holds for the whole value, the schema
- * has no type to give.
+ * The column types of JSON Schemas. A value whose type the schema leaves open becomes a JSON
+ * column, and so do a map and a recursive reference. If that applies to the whole value, the schema
+ * yields no type.
  */
 export const JSON_SCHEMA: SchemaFormat = {
   type: 'JSON',
@@ -39,7 +44,7 @@ function typeOf(node: JsonNode, known: Map<JsonNode, ColumnType>, depth: number)
     ...(node.target === undefined ? [] : [inner(node.target)]),
     ...under('allOf'),
     ...['anyOf', 'oneOf'].map((keyword) => eitherOf(under(keyword))),
-    // These hold only for some values, so they can add fields and nothing else.
+    // These subschemas apply only to some values, so they can add fields and nothing else.
     ...['then', 'else', 'dependencies', 'dependentSchemas']
       .flatMap(under)
       .filter(({ kind }) => kind === 'record'),
@@ -48,7 +53,10 @@ function typeOf(node: JsonNode, known: Map<JsonNode, ColumnType>, depth: number)
   return type
 }
 
-/** The type that the keywords of a schema give it, without the schemas that it is combined from. */
+/**
+ * Returns the type that a schema's own keywords give it, without the schemas that it refers to or
+ * is combined from.
+ */
 function ownType({ json, inner }: JsonNode, typeOf: (node: JsonNode) => ColumnType): ColumnType {
   const properties = inner.get('properties')
   const item = inner.has('prefixItems') ? undefined : inner.get('items')?.get('')
@@ -78,7 +86,10 @@ function eitherOf(types: readonly ColumnType[]): ColumnType {
   return types.length === 0 ? JSON_TYPE : types.reduce(unifiedType)
 }
 
-/** The type of values that comply with two schemas. One of them may be a branch that a value does not take, so the wider type counts. */
+/**
+ * Returns the type of values that comply with two schemas. One of them may be a branch that a value
+ * does not take, so the wider type counts.
+ */
 function combined(a: ColumnType, b: ColumnType): ColumnType {
   if (a === b || b === JSON_TYPE) return a
   if (a === JSON_TYPE) return b
@@ -90,7 +101,10 @@ function combined(a: ColumnType, b: ColumnType): ColumnType {
   return recordType(fields)
 }
 
-/** The names in an object without properties are data. */
+/**
+ * Replaces each object type that declares no properties with JSON. Such an object is a map, whose
+ * names are data.
+ */
 function withMapsAsJson(type: ColumnType): ColumnType {
   if (type.kind === 'list') return { kind: 'list', item: withMapsAsJson(type.item) }
   if (type.kind !== 'record') return type

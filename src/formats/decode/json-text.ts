@@ -1,3 +1,7 @@
+/**
+ * Converts the results of decoders to JSON text, and defines the decoded values that stay unparsed
+ * JSON. "Compact" JSON has no whitespace between its tokens.
+ */
 import { isAscii, isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
@@ -8,8 +12,9 @@ import { type ColumnType, TypedValue, typeOfValue } from './column-type.ts'
 import { LongNumber, parseJsonLossless } from './long-numbers.ts'
 
 /**
- * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date
- * in ISO 8601. What JSON has no number for is a text, such as "NaN".
+ * Returns a decoded value as one line of JSON. Integers keep all their digits, bytes become a
+ * string if they are UTF-8 and otherwise `{"base64":"…"}`, a Map becomes an object, and a Date is
+ * in ISO 8601. A number that JSON lacks becomes a string, such as "NaN".
  */
 export function jsonTextOf(value: unknown): string {
   switch (typeof value) {
@@ -28,12 +33,18 @@ export function jsonTextOf(value: unknown): string {
   }
 }
 
-/** An object, list, number or word of JSON as it was written, but for blanks: a large one would take many times its size if it were parsed. */
+/**
+ * A JSON object, array, number or literal that is kept as a range of compact text. It is not
+ * parsed, because a large value would then take many times its size.
+ */
 export class JsonValue {
   readonly source: Buffer
   readonly start: number
   readonly end: number
-  /** Has the source, and maybe further values in it. */
+  /**
+   * The window whose bytes are `source`. It may hold further values, so that WebAssembly can load
+   * them all at once.
+   */
   readonly window: ByteWindow
 
   constructor(source: Buffer, start = 0, end = source.length, window?: ByteWindow) {
@@ -49,7 +60,10 @@ export class JsonValue {
   }
 }
 
-/** A value that the loop has decoded, with its JSON where that lies. */
+/**
+ * A typed value that was decoded in WebAssembly (formats/decode/decode-loop.ts). `range` locates
+ * its JSON in the table of decoded rows.
+ */
 export class TypedJson extends TypedValue {
   readonly range: JsonValue
 
@@ -59,7 +73,10 @@ export class TypedJson extends TypedValue {
   }
 }
 
-/** The JSON of what a decoder has returned, if that is in a range already. */
+/**
+ * Returns the JSON of a decoder's result if it exists as a range of bytes already, and otherwise
+ * undefined.
+ */
 export function findJsonRange(decoded: unknown): JsonValue | undefined {
   return decoded instanceof JsonValue
     ? decoded
@@ -68,20 +85,23 @@ export function findJsonRange(decoded: unknown): JsonValue | undefined {
       : undefined
 }
 
-/** Whether a range of checked JSON is `null`. */
+/** Whether a range of valid JSON is `null`. */
 export function isNullAt(json: Buffer, start: number, end: number): boolean {
   return end - start === 'null'.length && json[start] === LETTER_N
 }
 
-/** A {@link JsonValue}, or the text that the JSON is. Throws SyntaxError. */
+/**
+ * Validates JSON, and returns it as a {@link JsonValue}, or as a string if it is a JSON string.
+ * Throws SyntaxError.
+ */
 export function decodeJson(bytes: Buffer): JsonValue | string {
   const json = compactJson(isUtf8(bytes) ? bytes : Buffer.from(bytes.toString()))
   if (json !== undefined && json[0] !== QUOTE) return new JsonValue(json)
-  // It says what is wrong, too.
+  // The JSON is a string or is invalid, in which case `JSON.parse` supplies the error message.
   return JSON.parse(bytes.toString()) as string
 }
 
-/** What any decoder has returned, with its type. */
+/** Wraps the result of any decoder in a `TypedValue`, and infers the type if it has none. */
 export function typedValueOf(decoded: unknown): TypedValue {
   if (decoded instanceof TypedValue) return decoded
   const json = decoded instanceof JsonValue ? decoded.bytes : undefined
@@ -89,13 +109,15 @@ export function typedValueOf(decoded: unknown): TypedValue {
   return new TypedValue(value, typeOfValue(value), json)
 }
 
-/** Half of a pair alone: UTF-8 has no bytes for it, and JSON an escape. */
+/** Matches half of a surrogate pair. UTF-8 cannot encode it, but JSON has an escape for it. */
 const LONE_SURROGATE = /\p{Surrogate}/u
 
 /**
- * A decoded value as a record has it: as UTF-8, and as JSON; `text` if that is only the same in quotes, so that it need not be held twice.
+ * Returns the two forms in which a record holds a decoded value: its UTF-8 `text`, and its `json`.
+ * The latter is `'text'` if the JSON is just that text as a string, so that it need not be kept
+ * twice.
  *
- * @param bytes what it was decoded from; they are used again if they are the text
+ * @param bytes the stored bytes, which are reused if they are large and equal the text
  */
 export function decodedBytesOf(
   value: unknown,
@@ -117,7 +139,7 @@ export function decodedBytesOf(
   return { text: isText(bytes, value) ? bytes : Buffer.from(value), json }
 }
 
-/** Whether large bytes are ASCII and the text. */
+/** Whether `bytes` are large, are ASCII and equal `text`. */
 function isText(bytes: Buffer, text: string): boolean {
   if (bytes.length < LARGE_BYTES || bytes.length !== text.length || !isAscii(bytes)) return false
   for (let at = 0; at < text.length; at += LARGE_BYTES) {

@@ -1,3 +1,8 @@
+/**
+ * Infers the column type (formats/decode/column-type.ts) of JSON values that have no schema, by
+ * widening a known type with one value after another. It scans the bytes of valid JSON without
+ * whitespace, and does not parse them into objects.
+ */
 import { exactIntegerOf } from '../../base/text/exact-json.ts'
 import {
   afterDigits,
@@ -25,9 +30,15 @@ import { ABSENT, JsonMembers, namesAt } from './json-members.ts'
 import { JsonValue } from './json-text.ts'
 import { losslessNumberOf } from './long-numbers.ts'
 
-/** What lies deeper stays JSON, because each level takes a part of the stack, here and in the readers of a file. */
+/**
+ * The maximum depth of inferred types. Deeper values stay JSON, because each level uses stack
+ * space, both here and in the programs that read the exported file.
+ */
 export const MAX_DEPTH = 200
-/** A fraction of this size has at most 17 digits beside its point. */
+/**
+ * The length up to which a fraction has at most 17 digits beside its point, so that a double holds
+ * it.
+ */
 const SHORT_NUMBER_BYTES = 18
 
 const STRING_TYPE = typeOfValue('')
@@ -35,6 +46,7 @@ const BOOLEAN_TYPE = typeOfValue(true)
 const DOUBLE_TYPE = typeOfValue(0.5)
 const NO_FIELDS: RecordType = { kind: 'record', fields: new Map() }
 
+/** The fields of a record type as arrays, with the finder of their values in a JSON object. */
 interface Layout {
   readonly names: readonly string[]
   readonly types: readonly ColumnType[]
@@ -43,7 +55,7 @@ interface Layout {
 
 const layouts = new WeakMap<RecordType, Layout>()
 
-/** The type that takes the values of `known`, and what a decoder without a schema has returned. */
+/** Returns `known`, widened so that it also holds the result of a decoder without a schema. */
 export function typeWithValue(known: ColumnType, decoded: unknown): ColumnType {
   return decoded instanceof JsonValue
     ? typeWithJson(known, decoded.source, decoded.start, decoded.end)
@@ -51,8 +63,8 @@ export function typeWithValue(known: ColumnType, decoded: unknown): ColumnType {
 }
 
 /**
- * The type that takes the values of `known`, and the checked JSON without blanks in a range. It creates nothing for a value that fits
- * already, as nearly all do.
+ * Returns `known`, widened so that it also holds the JSON value in a range. If the value fits
+ * already, as nearly all do, this returns `known` itself and allocates nothing.
  */
 export function typeWithJson(
   known: ColumnType,
@@ -87,7 +99,10 @@ export function typeWithJson(
   }
 }
 
-/** A number such as `20.00` or `2e1` is a double, because the next one in its field may well be `19.99`. */
+/**
+ * Returns the type of the JSON number in a range. A number such as `20.00` or `2e1` is a double,
+ * because the next value of its field may well be `19.99`.
+ */
 function typeOfNumberAt(known: ColumnType, bytes: Buffer, start: number, end: number): ColumnType {
   const number = numberAt(bytes, start, end)
   const isOrdinary =
@@ -125,7 +140,7 @@ function typeWithObject(
   }
   if (fields === undefined) return known
   const wider = recordType(fields)
-  // The names are the same, and their members take long to set up.
+  // The wider type has the same names, so it reuses `members`, which is slow to set up.
   if (wider.kind === 'record') layoutOf(wider, members)
   return wider
 }
@@ -140,7 +155,10 @@ function layoutOf(type: RecordType, members?: JsonMembers): Layout {
   return layout
 }
 
-/** A checked number as `parseJsonExact` has it. */
+/**
+ * Reads the valid JSON number in a range as `parseJsonExact` would, with a bigint for a large
+ * integer.
+ */
 export function exactNumberAt(bytes: Buffer, start: number, end: number): number | bigint {
   const number = numberAt(bytes, start, end)
   if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return number

@@ -4,8 +4,9 @@ import { jsonTextOf } from './json-text.ts'
 import { parseJsonLossless } from './long-numbers.ts'
 
 /**
- * The bytes by which a decoded key is compared: its text and `keyType`, but neither the id of its schema nor the order of its fields.
- * A key that was not decoded has its stored bytes.
+ * Returns the bytes by which `--latest-per-key` compares a decoded key. They consist of its text
+ * and its `keyType`, and depend neither on its schema id nor on the order of its fields. A key that
+ * was not decoded is compared by its stored bytes.
  */
 export function keyIdentityOf({ key, record }: RecordView): Buffer {
   let text = key.source.subarray(key.start, key.end)

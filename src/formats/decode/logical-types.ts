@@ -1,3 +1,7 @@
+/**
+ * Maps the logical types of Avro, Kafka Connect and Debezium for dates, times and decimals to
+ * column types (formats/decode/column-type.ts).
+ */
 import type { TimeType } from '../../sources/read/time-type.ts'
 import type { ColumnType } from './column-type.ts'
 
@@ -6,7 +10,7 @@ export const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 
 const DATE: TimeType = { kind: 'date', unit: 'DAYS' }
 
-/** Avro's times by their `logicalType`. */
+/** The time types of Avro, keyed by `logicalType`. */
 const AVRO_TIMES = new Map<string | undefined, TimeType>([
   ['date', DATE],
   ...(['MILLIS', 'MICROS', 'NANOS'] as const).flatMap((unit): [string, TimeType][] => [
@@ -17,8 +21,10 @@ const AVRO_TIMES = new Map<string | undefined, TimeType>([
 ])
 
 /**
- * PostgreSQL's infinite dates overflow 32 bits in Debezium, so their signs say nothing. The first
- * pair is that of a change. The others are those of a snapshot, whose day depends on the time zone.
+ * The date type of Connect and Debezium. `infinities` maps the stored numbers of PostgreSQL's
+ * infinite dates to their signs, because they overflow 32 bits in Debezium and their own signs mean
+ * nothing. The first pair occurs in change events. The others occur in snapshots, where the day
+ * depends on the time zone.
  */
 const CONNECT_DATE: TimeType = {
   ...DATE,
@@ -32,7 +38,10 @@ const CONNECT_DATE: TimeType = {
   ]),
 }
 
-/** The infinite timestamps are those of PostgreSQL's JDBC driver, also divided by 1,000 in milliseconds. */
+/**
+ * Returns the timestamp type of Connect and Debezium in a unit. Its infinite values are those of
+ * PostgreSQL's JDBC driver, which in milliseconds also occur divided by 1,000.
+ */
 function connectTimestamp(unit: TimeType['unit']): TimeType {
   const infinities = new Map<bigint, bigint>()
   for (const divisor of unit === 'MILLIS' ? [1n, 1000n] : [1n]) {
@@ -43,7 +52,10 @@ function connectTimestamp(unit: TimeType['unit']): TimeType {
   return { kind: 'timestamp', unit, infinities }
 }
 
-/** The times of Connect and Debezium by their `name` in JSON, which is `connect.name` in Avro. */
+/**
+ * The time types of Connect and Debezium, keyed by their `name` in JSON, which is `connect.name` in
+ * Avro.
+ */
 const CONNECT_TIMES = new Map<string | undefined, TimeType>([
   ['org.apache.kafka.connect.data.Date', CONNECT_DATE],
   ['org.apache.kafka.connect.data.Time', { kind: 'time', unit: 'MILLIS' }],
@@ -65,7 +77,12 @@ const CONNECT_TIMES = new Map<string | undefined, TimeType>([
   ['io.debezium.time.IsoTimestamp', { kind: 'timestamp', unit: 'MICROS', isText: true }],
 ])
 
-/** @param primitive Avro's name of the stored type; a logical type on another one is ignored */
+/**
+ * Returns the time type of an Avro logical type, or undefined if it is no time.
+ *
+ * @param primitive Avro's name of the stored type. A logical type on the wrong primitive is
+ * ignored.
+ */
 export function findAvroTime(
   logicalType: string | undefined,
   primitive: unknown,
@@ -73,7 +90,7 @@ export function findAvroTime(
   return ifStoredAs(AVRO_TIMES.get(logicalType), primitive)
 }
 
-/** {@link findAvroTime} for the name of a type in Connect. */
+/** Works like {@link findAvroTime} for the name of a logical type in Connect. */
 export function findConnectTime(
   name: string | undefined,
   primitive: unknown,
@@ -87,10 +104,15 @@ function ifStoredAs(time: TimeType | undefined, primitive: unknown): TimeType | 
   return primitive === (time.isText ? 'string' : isInt ? 'int' : 'long') ? time : undefined
 }
 
-/** `debezium` gives all types of Debezium their meaning. `avro` and `connect` give it to some. */
+/**
+ * The set of logical types that a decoder interprets. `debezium` interprets all types of Debezium.
+ * `avro` and `connect` interpret only some, and leave the others as they are stored.
+ */
 export type Dialect = 'avro' | 'connect' | 'debezium'
 
-/** The column of a decimal whose values each have their own scale. */
+/**
+ * The initial column type of a decimal whose values each have their own scale. The values widen it.
+ */
 export const VARIABLE_DECIMAL_TYPE: ColumnType = {
   kind: 'decimal',
   precision: 1,
@@ -98,7 +120,10 @@ export const VARIABLE_DECIMAL_TYPE: ColumnType = {
   isVariable: true,
 }
 
-/** The column of a primitive type, which its name in Connect or Avro's logical type may make a time. */
+/**
+ * Returns the column type of a primitive. That is a time type if its name in Connect or its Avro
+ * logical type says so and the dialect interprets it, and otherwise the `stored` type.
+ */
 export function primitiveColumn(
   stored: ColumnType,
   {

@@ -1,12 +1,22 @@
+/**
+ * Parses JSON without losing the digits of numbers that a double cannot hold, such as exact
+ * decimals.
+ */
 import { exactIntegerOf, parseJsonWith } from '../../base/text/exact-json.ts'
 
-/** So many digits name any double. A number with more was not written from one, so its digits are data. */
+/**
+ * The number of significant digits that identifies any double. A number with more was not printed
+ * from a double, so its digits must be kept.
+ */
 const DOUBLE_DIGITS = 17
-/** Finds at least the long numbers, and the integers beyond 2^53, in JSON without blanks. */
+/**
+ * Matches JSON without whitespace that may contain a {@link LosslessNumber} or an integer beyond
+ * 2^53. It may match other JSON too.
+ */
 const MAY_BE_LONG =
   /(?:^|[:,[])-?(?:\d{16}|[1-9][\d.]{18}|0\.0{17}|0\.0*[1-9]\d{17}|[\d.]+[eE][+-]?\d{3})/
 
-/** A number of JSON that a double would change, as it is written. */
+/** A JSON number that a double would change, kept as its original text. */
 export class LongNumber {
   readonly text: string
 
@@ -15,7 +25,10 @@ export class LongNumber {
   }
 }
 
-/** A number of JSON without loss. `packages/loops/json-columns.c` declines all that become a {@link LongNumber}. */
+/**
+ * Parses a JSON number without loss. `packages/loops/json-columns.c` must leave every number that
+ * becomes a {@link LosslessNumber} to TypeScript.
+ */
 export function losslessNumberOf(text: string): number | bigint | LongNumber {
   const number = exactIntegerOf(text)
   if (typeof number === 'bigint') return number
@@ -25,7 +38,10 @@ export function losslessNumberOf(text: string): number | bigint | LongNumber {
   return isOutOfRange || /[1-9]/.test(digits.slice(DOUBLE_DIGITS)) ? new LongNumber(text) : number
 }
 
-/** Parses JSON without blanks, and keeps each number as {@link losslessNumberOf} does. Throws SyntaxError. */
+/**
+ * Parses JSON without whitespace, and reads each number with {@link losslessNumberOf}. Throws
+ * SyntaxError.
+ */
 export function parseJsonLossless(text: string): unknown {
   return MAY_BE_LONG.test(text) ? parseJsonWith(text, losslessNumberOf) : JSON.parse(text)
 }

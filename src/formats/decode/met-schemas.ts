@@ -1,16 +1,25 @@
 import type { LogRecord } from '../../records/record.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 
-/** What some decoded keys or values show of their schemas. */
+/**
+ * Collects the schema ids, column types and Protobuf message names of a sample of decoded keys or
+ * values. An export chooses its columns with them (formats/decode/declared-types.ts).
+ */
 export class MetSchemas {
   readonly part: 'key' | 'value'
-  /** Whether any of them was decoded. */
+  /** Whether at least one key or value of the sample was decoded. */
   hasRecords = false
   readonly ids = new Set<string>()
   readonly types = new Set<ColumnType>()
-  /** The names of their Protobuf messages. Undefined stands for the first message of a schema. */
+  /**
+   * The names of the Protobuf messages in the sample. An undefined entry stands for the first
+   * message of a schema.
+   */
   readonly messages = new Set<string | undefined>()
-  /** Most records name what the one before did. */
+  /**
+   * The `typesJson` of the previous record. Most records repeat it, and it is then not parsed
+   * again.
+   */
   #last: string | undefined
 
   constructor(part: 'key' | 'value') {

@@ -1,3 +1,4 @@
+/** Decodes the keys and values of MirrorMaker 2's internal topics. */
 import { Reader } from '../../base/bytes/reader.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
@@ -19,7 +20,8 @@ const TIME: Field = [
 ]
 
 /**
- * The records of MirrorMaker 2's own topics. A version is the int16 0 in front of the value.
+ * The fields of the keys and values of each topic, in their stored order. If `hasVersion` is set,
+ * the value begins with the version 0 as an int16.
  *
  * Kafka: connect/mirror/Checkpoint.java, OffsetSync.java, Heartbeat.java
  */
@@ -41,7 +43,7 @@ const LAYOUTS: Readonly<Record<MirrorMakerDecoder, Layout>> = {
   },
 }
 
-/** Throws InvalidInputError for bytes with another layout. */
+/** Decodes a key or value. Throws InvalidInputError if the bytes have another layout. */
 export function readMirrorMaker(name: MirrorMakerDecoder, part: Part, bytes: Buffer): TypedValue {
   const fail = (reason: string): InvalidInputError =>
     new InvalidInputError(`it is not a ${part} of MirrorMaker's ${name}: ${reason}`)

@@ -1,4 +1,9 @@
-/** The usual spellings of Connect's values, which {@link PayloadPrinter} prints without reading them. */
+/**
+ * The fast paths with which {@link PayloadPrinter} prints the values of a Kafka Connect payload
+ * without parsing them. Each accepts only the usual spelling of its type, and returns the position
+ * after the value. The stored bytes are then printed unchanged, except for decimals. For any other
+ * spelling it returns `NOT_JSON`, and the printer parses the value instead.
+ */
 import {
   afterDigits,
   afterString,
@@ -24,9 +29,12 @@ import type { Pass, PayloadPrinter, PrintedType } from './payload-printer.ts'
 
 const SLASH = 0x2f
 const PADDING = 0x3d
-/** A number of at most this many digits is the shortest form of its double. */
+/** A number with at most this many digits is already the shortest form of its double. */
 const DOUBLE_DIGITS = 15
-/** A double holds the integer of this many characters of base64 exactly. */
+/**
+ * The maximum number of base64 characters of a decimal on the fast path. A double holds their 48
+ * bits exactly.
+ */
 const SMALL_BASE64_LENGTH = 8
 const BASE64_DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
   'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'.indexOf(
@@ -41,7 +49,10 @@ export const passBoolean: Pass = (bytes, start) =>
     ? afterValue(bytes, start, bytes.length)
     : NOT_JSON
 
-/** `JSON.stringify` writes every escape as it is stored, except for `\/` and most `\u`. */
+/**
+ * Accepts a string that `JSON.stringify` would print the same way. That holds for every escape
+ * except `\/` and most `\u`.
+ */
 export const passString: Pass = (bytes, start) => {
   if (bytes[start] !== QUOTE) return NOT_JSON
   let hasEscape = false
@@ -56,7 +67,12 @@ export const passString: Pass = (bytes, start) => {
   return NOT_JSON
 }
 
-/** @param largest the largest integer of the type; one with its length and first digit is left to `read` */
+/**
+ * Returns the fast path of an integer type.
+ *
+ * @param largest the largest value of the type. A number of the same length is left to the parser
+ * unless its first digit is lower.
+ */
 export function integerPass(largest: string): Pass {
   return (bytes, start) => {
     const first = bytes[start] === MINUS ? start + 1 : start
@@ -77,10 +93,14 @@ export function listPass(item: PrintedType): Pass {
   }
 }
 
-/** The converter writes all fields in the order of the schema. */
+/**
+ * Returns the fast path of a struct whose fields are all present and in the order of the schema, as
+ * the converter writes them. An empty struct has none.
+ */
 export function structPass(types: ReadonlyMap<string, PrintedType>): Pass | undefined {
   if (types.size === 0) return undefined
-  // An object puts names that are integers first, and so does its printed form.
+  // A JavaScript object puts names that are integers first, and the output must have the same order
+  // as that of a parsed value.
   const fields = Object.entries(Object.fromEntries(types)).map(([name, type], index) => ({
     head: Buffer.from(`${index === 0 ? '{' : ','}${JSON.stringify(name)}:`),
     type,
@@ -101,7 +121,10 @@ function afterHead(head: Buffer, bytes: Buffer, start: number): number {
   return start + length
 }
 
-/** The position of the point in a number that is at least 0.1 away from zero and has no exponent. */
+/**
+ * Returns the position of the decimal point in a number, or undefined unless the number has a
+ * point, has no exponent, and is at least 0.1 away from zero.
+ */
 function findPoint(bytes: Buffer, start: number, end: number): number | undefined {
   const first = bytes[start] === MINUS ? start + 1 : start
   const point = afterDigits(bytes, first, end)
@@ -118,7 +141,10 @@ export const passFloat: Pass = (bytes, start) => {
   return String(Number(text)) === text ? end : NOT_JSON
 }
 
-/** Takes a small decimal in base64, or a number with just the digits of the scale. */
+/**
+ * Returns the fast path of a decimal, which prints it as a string. It accepts a small value in
+ * base64, or a number with exactly `scale` digits after the point.
+ */
 export function decimalPass(scale: number): Pass {
   return (bytes, start, printer) => {
     const end = afterValue(bytes, start, bytes.length)
@@ -153,7 +179,10 @@ function printDecimal(
   return end
 }
 
-/** The integer in a short string of base64, which is big-endian and in two's complement. */
+/**
+ * Returns the big-endian two's complement integer in a quoted base64 string of 4 or 8 characters,
+ * or undefined for any other string.
+ */
 function findUnscaled(bytes: Buffer, start: number, end: number): number | undefined {
   const length = end - start - 2
   if (length !== SMALL_BASE64_LENGTH && length !== SMALL_BASE64_LENGTH / 2) return undefined

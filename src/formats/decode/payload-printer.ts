@@ -2,31 +2,45 @@ import { afterValue, LETTER_N, NOT_JSON, takePassedBlank } from '../../base/text
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import { jsonTextOf } from './json-text.ts'
 
-/** The JSON of several payloads shares a buffer until it has this size. */
+/** The JSON of consecutive payloads is written to one buffer until that exceeds this size. */
 const SHARED_BYTES = 12 * 1024
 
-/** Passes over a value in its usual spelling. Returns the position after it, or else NOT_JSON. */
+/**
+ * Prints a value in its usual spelling without parsing it, usually by just skipping it. Returns the
+ * position after the value, or `NOT_JSON` for any other spelling.
+ */
 export type Pass = (bytes: Buffer, start: number, printer: PayloadPrinter) => number
 
+/**
+ * The two ways to handle a value of one type of Connect. `fastPath` is tried first, and `read` is
+ * the fallback.
+ */
 export interface PrintedType {
-  /** Takes checked JSON without blanks, because `JSON.parse` would round longs and decimals. */
+  /**
+   * Parses a value from valid JSON without whitespace. It takes the bytes because `JSON.parse`
+   * would round longs and decimals.
+   */
   readonly read: (json: Buffer) => unknown
   readonly pass?: Pass | undefined
 }
 
 /**
- * Gives the `jsonTextOf` of a Connect payload without making its objects. Most of a payload is
- * printed as it is stored, so only the other values are read and replaced.
+ * Prints the payload of a Kafka Connect record as `jsonTextOf` would, without creating its objects.
+ * Most of a payload is printed as it is stored. Only the values that differ are parsed and
+ * replaced.
  */
 export class PayloadPrinter {
   #out = new TextBuffer()
   #bytes: Buffer = Buffer.alloc(0)
-  /** The bytes before this position are in the output. */
+  /** The position in `#bytes` up to which the input is copied to the output or replaced. */
   #copied = 0
 
-  /** Takes a range of UTF-8. Undefined if that is not JSON without blanks. Throws what `read` throws. */
+  /**
+   * Returns the JSON of the payload in a range of valid UTF-8, or undefined if the range is not
+   * JSON without whitespace. The errors of `type.read` are passed on.
+   */
   print(type: PrintedType, bytes: Buffer, start: number, end: number): Buffer | undefined {
-    // The payloads so far keep the buffer that they are in.
+    // Earlier payloads are views of the old buffer, so it is replaced and not reused.
     if (this.#out.length > SHARED_BYTES) this.#out = new TextBuffer()
     const before = this.#out.length
     this.#bytes = bytes
@@ -37,7 +51,7 @@ export class PayloadPrinter {
       : this.replace(end, end).since(before)
   }
 
-  /** Prints one value, and returns the position after it. */
+  /** Prints the value at `start`, and returns the position after it, or `NOT_JSON`. */
   after(type: PrintedType, bytes: Buffer, start: number): number {
     if (bytes[start] === LETTER_N) return afterValue(bytes, start, bytes.length)
     const copied = this.#copied
@@ -53,7 +67,10 @@ export class PayloadPrinter {
     return end
   }
 
-  /** Leaves a range out, and returns the output for what takes its place. */
+  /**
+   * Copies the input up to `start` and skips it up to `end`. Returns the output, to which the
+   * caller appends the replacement.
+   */
   replace(start: number, end: number): TextBuffer {
     this.#out.bytes(this.#bytes, this.#copied, start)
     this.#copied = end

@@ -1,3 +1,8 @@
+/**
+ * Decides which plan the decoder in WebAssembly uses for a key or value. A plan is a compiled
+ * schema, and a rule says by which prefix or header the records of a plan are recognized
+ * (formats/decode/plan.ts). Rules are learned from the records that were decoded in TypeScript.
+ */
 import { isAt } from '../../base/bytes/is-at.ts'
 import type { RecordTable } from '../../records/record-table.ts'
 import type { RecordHeader } from '../../records/record.ts'
@@ -8,29 +13,30 @@ import { schemaIdJson } from './schema-ids.ts'
 
 type Part = 'key' | 'value'
 
-/** Each row searches the uses, so only the newest are kept. */
+/** The maximum number of rules. They are searched for each row, so only the newest are kept. */
 const MAX_USES = 256
-/** Confluent's id and Glue's header begin with these bytes. */
+/** The first bytes of Confluent's schema id and of AWS Glue's header. */
 const MAGIC_BYTES: readonly unknown[] = [0, 3]
 const NO_BYTES = Buffer.alloc(0)
 
-/** For a decoder that reads all keys or values alike. */
+/** Returns the `findPlanRule` of a decoder that uses one plan for all keys or values. */
 export function alwaysPlan(plan: Plan): FindPlanUse {
   const use = { plan, prefix: NO_BYTES }
   return () => use
 }
 
-/** For Avro and Protobuf, whose values know their plan. */
+/** The `findPlanRule` of Avro and Protobuf, whose decoded values carry their plan. */
 export const planOfSchema: FindPlanUse = (decoded, bytes, headers, part) =>
   decoded instanceof PlannedValue
     ? findFramedUse(decoded.plan, bytes.length - decoded.size, bytes, headers, part)
     : undefined
 
 /**
- * Undefined where a decoder finds the framing by trial, as for Glue, for a GUID before the bytes,
- * and for Protobuf without indexes.
+ * Returns the rule that applies `plan` to the records with the same schema header or prefix as this
+ * one. Returns undefined if the decoder finds the framing by trying several readings, as it does
+ * for Glue, for a GUID before the data, and for Protobuf without message indexes.
  *
- * @param size of what the decoder has passed over at the start
+ * @param size the number of bytes that the decoder has skipped at the start
  */
 export function findFramedUse(
   plan: Plan,
@@ -59,8 +65,9 @@ export function findFramedUse(
 }
 
 /**
- * Chooses the plan for the key or value of a row. It learns from what the decoder has read, so
- * that only the decoder finds schemas, and the first record of each gives its notes and errors.
+ * Chooses the plan for the keys or the values of rows. It knows only the plans of records that the
+ * TypeScript decoder has read before. That decoder therefore does all schema lookups, and reports
+ * the notes and errors of each schema's first record.
  */
 export class PlanChoice {
   readonly #part: Part
@@ -70,7 +77,9 @@ export class PlanChoice {
   #headerStart = 0
   #headerLength = -1
 
-  /** @param nameJson names the decoder in the JSON of records that name no schema */
+  /**
+   * @param nameJson the member that names the decoder in the JSON of records that name no schema
+   */
   constructor(part: Part, findUse: FindPlanUse, nameJson?: string) {
     this.#part = part
     this.#findUse = (...found) => {
@@ -81,7 +90,10 @@ export class PlanChoice {
     this.#name = SCHEMA_HEADERS[part]
   }
 
-  /** Takes what the decoder has made of a row. */
+  /**
+   * Adds a rule for a row that the TypeScript decoder has decoded to `decoded`, unless a known rule
+   * matches the row.
+   */
   learn(table: RecordTable, row: number, decoded: unknown): void {
     const part = this.#part
     const bytes = decoded === undefined ? null : table[part](row)
@@ -91,6 +103,10 @@ export class PlanChoice {
     if (use !== undefined && this.#uses.unshift(use) > MAX_USES) this.#uses.pop()
   }
 
+  /**
+   * Returns the rule for a row's key or value, which lies at `start` in the table's bytes, or
+   * undefined if none matches.
+   */
   find(table: RecordTable, row: number, start: number, length: number): PlanUse | undefined {
     const { bytes } = table
     const [first] = this.#uses

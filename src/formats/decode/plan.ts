@@ -1,9 +1,20 @@
+/**
+ * A plan is a schema that is compiled for the decode loop, the WebAssembly code that turns keys and
+ * values into JSON (formats/decode/decode-loop.ts). It is a tree of nodes that say how to read each
+ * field and what to print around it.
+ *
+ * The decoders in TypeScript build the plans. After one has decoded a record, it derives a rule
+ * that recognizes further records with the same schema, and the loop decodes those. If the loop
+ * declines a value, the decoder in TypeScript reads it, so both must print exactly the same JSON.
+ */
 import type { RecordHeader } from '../../records/record.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
 
 /**
- * The kinds of `packages/loops/decode.h`, in its order. The loop declines `other`. A `text` is a
- * string without quotes. Avro's integers are Protobuf's `sint32` and `sint64`.
+ * The kinds of nodes, in the order of `packages/loops/decode.h`. The loop declines any value that
+ * reaches an `other`. A `text` is a string that is printed without quotes. Avro's integers use
+ * Protobuf's `sint32` and `sint64`, which have the same encoding. The `whole` kinds read an entire
+ * key or value that has no schema.
  */
 export const KINDS = [
   ...(['other', 'null', 'bool', 'float', 'double', 'string', 'text', 'bytes', 'decimal'] as const),
@@ -19,18 +30,25 @@ export const KINDS = [
   ] as const),
 ] as const
 
+/**
+ * The labels of Protobuf fields, in the order of `packages/loops/decode.h`. A map has the label
+ * `entries`.
+ */
 export const LABELS = ['optional', 'required', 'repeated', 'entries'] as const
 
-/** Tells the loop how to read a type, and what to print around it. */
+/** The instructions for one type or field: how the loop reads it, and what it prints around it. */
 export interface PlanNode {
   readonly kind: (typeof KINDS)[number]
-  /** Its fields, branches, symbols or items. All uses of a type share this list, also inside it. */
+  /**
+   * The node's fields, branches, symbols or item. All uses of a named type share one list, so a
+   * recursive type forms a cycle.
+   */
   readonly inner?: readonly PlanNode[]
-  /** The JSON of a field's name with its colon, or that of a symbol. */
+  /** The JSON of a field's name with its colon, or the JSON of an enum's symbol. */
   readonly name?: string
-  /** What is printed in place of a missing Protobuf field, with a comma after it. */
+  /** The text that is printed in place of a missing Protobuf field, with a comma after it. */
   readonly unset?: string
-  /** The bytes of a `fixed`. */
+  /** The size of an Avro `fixed` in bytes. */
   readonly size?: number | undefined
   readonly scale?: number
   /** The number of a symbol or a Protobuf field. */
@@ -38,10 +56,11 @@ export interface PlanNode {
   readonly label?: (typeof LABELS)[number]
   /** Protobuf's wire type. */
   readonly wire?: number
-  /** The fields of a oneof have the same bit. */
+  /** A bit that all fields of the same Protobuf oneof share, or 0 for any other field. */
   readonly oneof?: number
 }
 
+/** The node of a type that the loop cannot decode. */
 export const OTHER: PlanNode = { kind: 'other' }
 
 export function symbolNode(symbol: string, number: number): PlanNode {
@@ -51,18 +70,26 @@ export function symbolNode(symbol: string, number: number): PlanNode {
 /** How the loop decodes a whole key or value. */
 export interface Plan {
   readonly root: PlanNode
-  /** Absent for JSON, whose values tell their type. */
+  /**
+   * The column type of the values. It is absent for plain JSON, whose type is inferred from each
+   * value.
+   */
   readonly type?: ColumnType
-  /** The JSON of `valueType` or `keyType`, which is the same for all its values. */
+  /**
+   * The JSON of the member `valueType` or `keyType`, which is the same for all values of the plan.
+   */
   readonly typeNames?: string | undefined
-  /** The member that names the schema of the records that take this plan, or else their decoder. */
+  /** The member of a record's JSON that names the schema of this plan, or else the decoder. */
   readonly idJson?: string | undefined
 }
 
-/** A value of Avro or Protobuf, which knows how the loop would have read it. */
+/**
+ * A decoded Avro or Protobuf value, with the plan by which the loop can decode others of its
+ * schema.
+ */
 export class PlannedValue extends TypedValue {
   readonly plan: Plan
-  /** How many bytes it was read from, without the id of its schema. */
+  /** The number of bytes that the value was read from, without the schema id. */
   readonly size: number
 
   constructor(
@@ -77,19 +104,22 @@ export class PlannedValue extends TypedValue {
   }
 }
 
-/** The keys or values for which a decoder takes one plan. */
+/** A rule that recognizes the keys or values to which a plan applies. */
 export interface PlanUse {
   readonly plan: Plan
-  /** They begin with these bytes, and the plan reads the rest. */
+  /** The bytes with which a matching key or value begins. The plan reads the bytes after them. */
   readonly prefix: Buffer
   /**
-   * The value of their header that names a schema, and null if they have none. It is absent for a
-   * decoder that knows no schemas.
+   * The value that a matching record has in its schema id header, or null if it must have no such
+   * header. It is absent for a decoder without schemas, whose rule matches every record.
    */
   readonly header?: Buffer | null
 }
 
-/** Tells from a key or value that a decoder has read which others the loop may read in its place. */
+/**
+ * Derives a rule from a key or value that a decoder has read, so that the loop can decode similar
+ * ones. Returns undefined if the loop must not.
+ */
 export type FindPlanUse = (
   decoded: unknown,
   bytes: Buffer,

@@ -9,13 +9,20 @@ import { protobufDecoder } from './protobuf.ts'
 import { LOWEST_TAG, readIndexes } from './protobuf-indexes.ts'
 import { nameOf, type ProtobufMessages } from './protobuf-messages.ts'
 
+/**
+ * The indexes of a message: its position in the file, and then its position within each enclosing
+ * message.
+ */
 type Path = readonly number[]
 
 const FIRST: Path = [0]
 
 /**
- * Decodes Protobuf whose message is named in any of three ways. Confluent's serializers write its
- * indexes after the schema id, Glue's write one index, and kafkajs's write nothing.
+ * Returns a Protobuf decoder that finds out which message of the schema a record holds. Confluent's
+ * serializers write the message's indexes after the schema id, AWS Glue's write a single index, and
+ * those of kafkajs write nothing.
+ *
+ * @param message the message that the user has chosen for all records, if any
  */
 export async function framedProtobufDecoder(
   schema: Schema,
@@ -31,12 +38,13 @@ export async function framedProtobufDecoder(
 
   return ({ bytes, schema: id, indexes, isGlue }, whole) => {
     if (id === undefined) return decode(bytes, FIRST)
-    // The id is in a header, which may end after it.
+    // The id is in a header, which may have no indexes after it.
     if (bytes === whole)
       return decode(bytes, indexes.length === 0 ? FIRST : readIndexes(indexes).path)
     try {
       const { path, length } = isGlue ? readGlueIndex(bytes) : readIndexes(bytes)
-      // A message that the user has named takes any indexes, even if they are its first field.
+      // If the user has chosen a message, `decode` accepts any indexes, even bytes that are really
+      // the first field. So they are checked here.
       if (!mayLackIndexes(bytes) || messages.at(path).length > 0)
         return decode(bytes.subarray(length), path)
     } catch (error) {
@@ -54,7 +62,8 @@ export async function framedProtobufDecoder(
 }
 
 /**
- * Glue numbers all messages of a file in the order of their full names, with the entries of maps.
+ * Returns a function that reads Glue's message index. Glue numbers all messages of a file in the
+ * order of their full names, including the entry messages of maps.
  *
  * aws-glue-schema-registry: MessageIndexFinder.java
  */

@@ -1,13 +1,24 @@
+/**
+ * Reads, writes and resolves the message indexes that Confluent's Protobuf serializers put after
+ * the schema id. The indexes are a path: the position of a message in its `.proto` file, and then
+ * that of each nested message.
+ */
 import { decodeVarint, encodeVarint, sizeOfVarint } from '../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../base/errors.ts'
 
 const MAX_DEPTH = 100
-/** No message begins with a lower byte, and nearly all indexes do. */
+/**
+ * The lowest possible tag of a field. No message begins with a lower byte, whereas nearly all
+ * message indexes do.
+ */
 export const LOWEST_TAG = 8
 
-/** A message of a file with those inside it, in the order of the file. */
+/** A message of a `.proto` file, with its nested messages in the order of the file. */
 export interface MessageNode {
-  /** Undefined for the message that a compiler makes for the entries of a map. */
+  /**
+   * The message's name, or undefined for the message that a compiler generates for the entries of a
+   * map.
+   */
   readonly name: string | undefined
   readonly nested: MessageNode[]
 }
@@ -15,7 +26,10 @@ export interface MessageNode {
 const COMMENT_OR_STRING = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g
 const STRUCTURE = /\bmessage\s+(\w+)\s*\{|\bgroup\s+([A-Z]\w*)\s*=[^{;]*\{|\bmap\s*<|[{}]/g
 
-/** The messages of a valid `.proto` text. The library's own list lacks the entries of maps, and has the messages of other files. */
+/**
+ * Returns the tree of messages in a valid `.proto` text. The list of protobufjs cannot be used,
+ * because it lacks the entries of maps and includes the messages of other files.
+ */
 export function messagesOf(text: string): MessageNode[] {
   const top: MessageNode[] = []
   const open = [top]
@@ -33,10 +47,11 @@ export function messagesOf(text: string): MessageNode[] {
 }
 
 /**
- * The names of the messages that indexes can stand for. Serializers that go by the descriptor, such as Python's, count the entries of
- * maps among nested messages; Java's leaves them out if it normalizes the schema.
+ * Returns the names of the messages that the indexes `path` can stand for. Serializers that use the
+ * descriptor, such as Python's, count the entries of maps among the nested messages. Java's leaves
+ * them out if it normalizes the schema.
  *
- * @returns at most two, that of the descriptor first
+ * @returns at most two names, of which the one according to the descriptor comes first
  */
 export function namesAt(messages: readonly MessageNode[], path: readonly number[]): string[] {
   const nameAt = (countsEntries: boolean): string | undefined => {
@@ -53,7 +68,7 @@ export function namesAt(messages: readonly MessageNode[], path: readonly number[
   return [...new Set([nameAt(true), nameAt(false)])].filter((name) => name !== undefined)
 }
 
-/** All messages with their full names, and their indexes in the descriptor. */
+/** Lists all messages with their full names and their indexes in the descriptor. */
 export function indexesByName(
   messages: readonly MessageNode[],
   prefix: string,
@@ -73,7 +88,10 @@ export function writeIndexes(path: readonly number[]): Buffer {
   return bytes
 }
 
-/** Reads the indexes of a message, and says how many bytes they take. */
+/**
+ * Reads the indexes at the start of `bytes`, and returns them with their length in bytes. Throws
+ * InvalidInputError if they are missing or truncated.
+ */
 export function readIndexes(bytes: Buffer): {
   readonly path: readonly number[]
   readonly length: number

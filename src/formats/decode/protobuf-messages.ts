@@ -3,17 +3,23 @@ import { protobufRoot } from '../../schema-types/protobuf/root.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 import { indexesByName, type MessageNode, messagesOf, namesAt } from './protobuf-indexes.ts'
 
-/** The full name of a message, as users write it. */
+/** Returns the full name of a message as users write it, without the leading dot. */
 export function nameOf(type: protobuf.Type): string {
   return type.fullName.slice(1)
 }
 
-/** A nested message is mostly a part of another, so a value that names no type is not taken for one. */
+/**
+ * Whether a message is not nested in another. A nested message is usually only a part of its
+ * parent, so it is not considered for a value that names no type.
+ */
 export function isOutermost({ parent }: protobuf.Type): boolean {
   return parent === null || !('fieldsArray' in parent)
 }
 
-/** The message with exactly this full name. The library would also take the end of a name. */
+/**
+ * Returns the message with exactly this full name, or undefined. The lookup of protobufjs would
+ * also match the end of a name.
+ */
 export function findMessage(root: protobuf.Root, name: string): protobuf.Type | undefined {
   const found = root.lookup(`.${name}`)
   return found?.fullName === `.${name}` && 'fieldsArray' in found && 'oneofsArray' in found
@@ -21,9 +27,15 @@ export function findMessage(root: protobuf.Root, name: string): protobuf.Type | 
     : undefined
 }
 
-/** Finds the messages of a schema by their names and indexes, for the decoder and the encoder. */
+/**
+ * Finds the messages of a Protobuf schema by their names or by Confluent's message indexes
+ * (formats/decode/protobuf-indexes.ts), for the decoder and the encoder.
+ */
 export class ProtobufMessages {
-  /** The messages of the file itself, in its order and with their indexes. */
+  /**
+   * The messages of the file itself, without those of its imports, in the file's order and with
+   * their indexes.
+   */
   readonly own = new Map<protobuf.Type, readonly number[]>()
   readonly root: protobuf.Root
   readonly #nodes: readonly MessageNode[]
@@ -41,12 +53,15 @@ export class ProtobufMessages {
       this.own.set(root.lookupType(name), path)
   }
 
-  /** The messages that indexes can stand for, as {@link namesAt} finds them. */
+  /** Returns the messages that the indexes can stand for, as {@link messageNamesAt} finds them. */
   at(path: readonly number[]): protobuf.Type[] {
     return namesAt(this.#nodes, path).map((name) => this.root.lookupType(`${this.#prefix}.${name}`))
   }
 
-  /** Whether the entries of a map are among the messages that these indexes pass over. */
+  /**
+   * Whether the indexes count the entry message of a map, so that serializers may disagree on their
+   * meaning.
+   */
   countsMaps(path: readonly number[]): boolean {
     let nodes = this.#nodes
     for (const index of path) {
@@ -57,8 +72,9 @@ export class ProtobufMessages {
   }
 
   /**
-   * The message that `#name` means: the one with that full name, or else the outermost of the
-   * file's own whose name ends so.
+   * Returns the message that the user means by `FILE#name`: the one with that full name, or else
+   * the least nested message of the file whose name ends with it. Returns undefined if there is
+   * none.
    */
   named(name: string, onNote?: (text: string) => void): protobuf.Type | undefined {
     const bare = name.replace(/^\./, '')

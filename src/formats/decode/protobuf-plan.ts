@@ -4,11 +4,14 @@ import { jsonTextOf } from './json-text.ts'
 import { OTHER, type PlanNode, symbolNode } from './plan.ts'
 import { protobufValue } from './protobuf-value.ts'
 
+/** Protobuf's wire type of length-delimited fields. */
 const WITH_LENGTH = 2
 
 /**
- * The plan that prints a message as {@link protobufValue} does.
- * @param known the plans of messages; that of this one is added
+ * Compiles a message to a plan (formats/decode/plan.ts), with which WebAssembly prints the same
+ * JSON as that of {@link protobufValue}.
+ *
+ * @param known the plans of the messages that are compiled so far, to which this one is added
  */
 export function protobufPlan(
   type: protobuf.Type,
@@ -50,12 +53,18 @@ export function protobufPlan(
   return message
 }
 
-/** The library prints lists, maps, plain fields, and then those of a oneof or with `optional`. */
+/**
+ * Returns the rank of a field in the objects of protobufjs, which have lists first, then maps, then
+ * plain fields, and last the fields that are in a oneof or `optional`.
+ */
 function rankOf({ partOf, repeated, map }: protobuf.Field): number {
   return partOf ? 3 : repeated ? 0 : map ? 1 : 2
 }
 
-/** A group, a name that the library's objects inherit, or a default that replaces a stored zero. */
+/**
+ * Whether a field prevents a plan for its message: it is a group, has a name that the objects of
+ * protobufjs inherit, or has a default that replaces a stored zero.
+ */
 function isUnusual(field: protobuf.Field): boolean {
   const { name, delimited, hasPresence } = field
   if (delimited || name in Object.prototype || name === 'toJSON') return true

@@ -20,7 +20,9 @@ const SCALARS: Readonly<Record<string, ColumnType>> = {
   fixed64: { kind: 'ulong' },
 }
 
-/** A message of seconds and nanoseconds. */
+/**
+ * The column type of `google.protobuf.Timestamp`, which is a message of seconds and nanoseconds.
+ */
 const TIMESTAMP: ColumnType = {
   kind: 'timestamp',
   unit: 'MICROS',
@@ -29,9 +31,10 @@ const TIMESTAMP: ColumnType = {
 }
 
 /**
- * The type of a Protobuf message. A map is JSON, and so is a message inside itself.
+ * Returns the column type of a Protobuf message. A map becomes a JSON column, and so does a message
+ * that is nested in itself.
  *
- * @param known types of messages; that of this one is added
+ * @param known the types of the messages that are converted so far, to which this one is added
  */
 export function protobufColumnType(
   message: protobuf.Type,

@@ -4,8 +4,9 @@ import { shortestFloat } from './shortest-float.ts'
 const correctedTypes = new WeakSet<protobuf.Type>()
 
 /**
- * A message as a plain object. An unset field has its default only if it has no presence, because then the bytes cannot tell the two
- * apart. An unset message outside of a oneof is null, and any other unset field is absent.
+ * Converts a decoded message to a plain object. An unset field gets its default only if the field
+ * has no presence, because the bytes then cannot distinguish the two. An unset message field
+ * outside a oneof is null, and any other unset field is absent.
  */
 export function protobufValue(type: protobuf.Type, message: protobuf.Message): object {
   correct(type)
@@ -13,8 +14,11 @@ export function protobufValue(type: protobuf.Type, message: protobuf.Message): o
 }
 
 /**
- * A field that the schema cannot read, at any depth. The reader of the message must have kept them.
- * @returns the message that has it, and its bytes from its tag on
+ * Searches a decoded message, at any depth, for a field that the schema cannot read. The message
+ * must have been decoded with `discardUnknown` off.
+ *
+ * @returns the type of the message that has the field, and the field's bytes from its tag on, or
+ * undefined if there is no such field
  */
 export function findUnknownField(
   value: unknown,
@@ -31,8 +35,10 @@ export function findUnknownField(
 }
 
 /**
- * The library widens floats, and gives defaults to the fields of proto2 and of editions too. It converts each nested message with
- * the `toObject` of its type, so that function is wrapped here.
+ * Patches `toObject` of a type and of all types inside it, once each. protobufjs prints floats with
+ * the digits of a double, and gives defaults even to fields with presence in proto2 and in
+ * editions. It converts each nested message with the `toObject` of that message's type, so each
+ * must be wrapped.
  */
 function correct(type: protobuf.Type): void {
   if (correctedTypes.has(type)) return

@@ -1,3 +1,9 @@
+/**
+ * Decodes Protobuf messages with the library protobufjs. A decoded value carries its column type,
+ * and a plan with which WebAssembly decodes further records of the same message
+ * (formats/decode/plan.ts). The schema id and the message indexes are removed earlier, in
+ * formats/decode/protobuf-framing.ts.
+ */
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidInputError } from '../../base/errors.ts'
@@ -15,7 +21,10 @@ import { UNKNOWN_FIELD } from './schema-ids.ts'
 import type { Schema } from '../../schema-types/schema.ts'
 
 export interface ProtobufDecoder {
-  /** @param path the indexes of the message; a message that was named goes before them */
+  /**
+   * @param path the indexes of the message in the schema. They are ignored if the user has chosen a
+   * message.
+   */
   (bytes: Buffer, path: readonly number[]): TypedValue
   /** Whether the bytes parse to their end, with no unknown field at any depth. */
   readonly isWholeMessage: (bytes: Buffer, path: readonly number[]) => boolean
@@ -23,8 +32,9 @@ export interface ProtobufDecoder {
 }
 
 /**
- * Decodes Protobuf by a `.proto` text. Loads the library.
- * @param message full name of the message of all records
+ * Returns a decoder for a `.proto` schema. protobufjs is imported at the first call.
+ *
+ * @param message the name of the message that the user has chosen for all records, if any
  */
 export async function protobufDecoder(
   schema: Schema,
@@ -90,8 +100,11 @@ export async function protobufDecoder(
 }
 
 /**
- * The types that {@link protobufDecoder} gives the messages of these names, as far as the schema has them.
- * @param names undefined stands for the first message, and so does an empty set
+ * Returns the column types that {@link protobufDecoder} gives the named messages. Names that the
+ * schema lacks are skipped.
+ *
+ * @param names the messages that records have. An undefined entry stands for the first message, and
+ * so does an empty set. `message` overrides them.
  */
 export async function protobufTypes(
   schema: Schema,
@@ -109,7 +122,10 @@ export async function protobufTypes(
   })
 }
 
-/** The JSON of a message's name, unless the encoder would take it for its values without a guess. */
+/**
+ * Returns the message's name as JSON, for `valueType` or `keyType`. Returns undefined if the
+ * encoder needs no name, because this is the first message and its values fit no other.
+ */
 function findTypeName(
   type: protobuf.Type,
   [first, ...others]: readonly protobuf.Type[],
@@ -126,7 +142,10 @@ function unknownFieldNote(type: protobuf.Type, number: number): string {
   return `a record has ${what}, which is unknown to the schema of ${nameOf(type)}; decoded records lack such fields, so append would lose them`
 }
 
-/** The library calls `toObject` for each message of the type, and needs `fromObject` to exist. */
+/**
+ * The protobufjs wrapper that converts Confluent's Decimal to text. The library calls `toObject`
+ * for each such message, and needs `fromObject` to exist.
+ */
 const DECIMAL_AS_TEXT = {
   fromObject: (): undefined => undefined,
   toObject: ({ value, scale }: { value: Uint8Array; scale: number }): string =>

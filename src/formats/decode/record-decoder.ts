@@ -1,3 +1,8 @@
+/**
+ * Defines what a decoder is, applies decoders to one record at a time, and decides whether a
+ * failure to decode is a note or an error. A "part" is the key, the value or the headers of a
+ * record.
+ */
 import { InvalidInputError } from '../../base/errors.ts'
 import { isFailedRead, throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
@@ -15,37 +20,47 @@ import type { FindPlanUse } from './plan.ts'
 import { NoSchemasError, SchemaRegistryError } from './registry-error.ts'
 import { namesSchema, schemaIdJson } from './schema-ids.ts'
 
-/** What the function of a decoder module gets beside the bytes. */
+/** The second argument of a decoder, which describes where the bytes come from. */
 export interface DecoderContext {
   readonly topic: string
   readonly part: 'key' | 'value'
   readonly headers: readonly RecordHeader[]
-  /** @internal A decoder sets it to the id or GUID that it has found with the bytes. */
+  /**
+   * @internal The schema id or GUID that the decoder has found with the bytes. The decoder sets it.
+   */
   schemaId?: string | undefined
 }
 
-/** Returns anything that JSON can show; a bigint, a Date, a Map and bytes too. Throws for bytes that it cannot read. */
+/**
+ * Decodes a key or value. The result may be any JSON value, may contain a bigint, Date, Map or
+ * bytes, and may be a promise. A decoder throws for bytes that it cannot read.
+ */
 export interface Decoder {
   (bytes: Buffer, context: DecoderContext, limit: DecompressionLimit): unknown
-  /** Present if the loop can do its work. */
+  /**
+   * Present if WebAssembly can take over the decoding of similar records (formats/decode/plan.ts).
+   */
   readonly findPlanUse?: FindPlanUse | undefined
 }
 
-/** How keys and values are decoded; what has no decoder stays as it is. */
+/** The decoders of one partition. A part without a decoder stays as it is stored. */
 export interface Decoders {
   readonly key?: Decoder | undefined
   readonly value?: Decoder | undefined
-  /** By the names of the headers. */
+  /** The decoders of headers, keyed by the header's name. */
   readonly headers?: ReadonlyMap<string, Decoder> | undefined
   /** The members `keyDecoder` and `valueDecoder` for the JSON of a record that names no schema, each after a comma. */
   readonly namesJson?: Readonly<Record<Part, string | undefined>> | undefined
 }
 
 type Part = DecoderContext['part']
-/** Undefined if the work is done already. */
+/** The promise of work that has to wait, or undefined if the work is done already. */
 export type Pending = Promise<void> | undefined
 
-/** Repeats work that stops whenever it has to wait. It makes no promise for work that never does. */
+/**
+ * Calls `doSome` until it returns undefined, and awaits each promise that it returns. Work that
+ * never waits creates no promise.
+ */
 export function untilDone(doSome: () => Pending): Pending {
   const first = doSome()
   return first?.then(async () => {
@@ -60,30 +75,47 @@ export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
 /** A part of a record that could not be decoded. */
 interface Failure {
   readonly part: Part | 'headers'
-  /** The two halves of a message. */
+  /**
+   * The first half of the message, which names the part and the record. `why` is the second half.
+   */
   readonly what: string
   readonly why: string
-  /** Its bytes name a schema, so they are not just of another kind than their decoder reads. */
+  /**
+   * Whether the bytes name a schema, which shows that they are not simply in another format than
+   * the decoder reads.
+   */
   readonly hasSchema: boolean
 }
 
 export interface RecordDecoderOptions {
   readonly maxDecompressedBytes?: number | undefined
-  /** A record gets a `failure` if this filter needs a part that names a schema and cannot be decoded. */
+  /**
+   * The filter of the read. A record gets a `failure` if the filter needs a part that names a
+   * schema and cannot be decoded.
+   */
   readonly filter?: RecordFilter | undefined
-  /** Such a record is only reported by {@link RecordDecoder.takeSkipped}. */
+  /**
+   * Whether such a record gets no `failure`, and is only reported by
+   * {@link RecordDecoder.takeSkipped}.
+   */
   readonly skipsFailures?: boolean | undefined
-  /** A key that names a schema and cannot be decoded is an error. */
+  /**
+   * Whether to throw WrongRecordsError at a key that names a schema and cannot be decoded, as
+   * `--latest-per-key` requires.
+   */
   readonly needsKeys?: boolean | undefined
 }
 
-/** Decodes the keys and values of one partition. What cannot be decoded stays as it is. */
+/**
+ * Decodes the keys, values and headers of one partition's records. A part that cannot be decoded
+ * stays as it is stored.
+ */
 export class RecordDecoder {
   readonly #source: PartitionName
   readonly decoders: Decoders
   readonly #limit: DecompressionLimit
   readonly #options: RecordDecoderOptions
-  /** Those of the record at hand. */
+  /** The failures of the record that is being decoded. */
   readonly #failures: Failure[] = []
   #problem: string | undefined
   #isReported = false
@@ -98,6 +130,7 @@ export class RecordDecoder {
     this.#limit = { maxBytes, usedBytes: 0 }
   }
 
+  /** Resets the decompression budget, which applies to each batch. */
   beginBatch(): void {
     this.#limit.usedBytes = 0
   }
@@ -113,21 +146,30 @@ export class RecordDecoder {
     return undefined
   }
 
-  /** The note on the first record that could not be decoded. It is given only once. */
+  /**
+   * Returns the note on the first record that could not be decoded. It is returned only once, and
+   * the result is undefined otherwise.
+   */
   takeNote(): string | undefined {
     if (this.#isReported) return undefined
     this.#isReported = this.#problem !== undefined
     return this.#problem
   }
 
-  /** The error for the first record that the filter could not judge, with `skipsFailures`. It is given only once. */
+  /**
+   * Returns the error for the first record that was skipped because of `skipsFailures`. It is
+   * returned only once, and the result is undefined otherwise.
+   */
   takeSkipped(): InvalidInputError | undefined {
     if (this.#isSkippedReported) return undefined
     this.#isSkippedReported = this.#skipped !== undefined
     return this.#skipped
   }
 
-  /** The value of a key or value that the loop has read by a typed plan, whose schema is therefore loaded. */
+  /**
+   * Decodes a stored key or value again, which WebAssembly has already turned into JSON by a plan
+   * with a type. Its schema is therefore loaded, and the decoder does not wait.
+   */
   valueAt(table: RecordTable, row: number, part: Part): unknown {
     const bytes = table[part](row)
     const context = { topic: this.#source.topic, part, headers: table.headers(row) }
@@ -176,7 +218,8 @@ export class RecordDecoder {
   }
 
   #failed({ offset }: DecodedRecord, name: string, error: unknown, hasSchema: boolean): void {
-    // The record is not at fault, and a search without it would give a wrong result.
+    // These errors are not the record's fault, and a search that skipped the record would give a
+    // wrong result.
     if (error instanceof SchemaRegistryError || error instanceof WrongRecordsError) throw error
     if (isFailedRead(error)) throw error
     // A key that only looks like Avro, such as a long, must not end a search of values.
@@ -190,7 +233,10 @@ export class RecordDecoder {
     })
   }
 
-  /** Decides what becomes of a record with parts that could not be decoded. */
+  /**
+   * Turns the failures of a record into an error or a note, depending on whether the read needs the
+   * parts that failed.
+   */
   #judge(record: DecodedRecord): void {
     const [first] = this.#failures
     if (first === undefined) return
@@ -220,7 +266,10 @@ export class RecordDecoder {
   }
 }
 
-/** A part with a schema that the filter looks into, unless the rest of the record leaves it out anyway. */
+/**
+ * Returns the first failed part that names a schema and that the filter needs. Returns undefined if
+ * there is none, or if the filter rejects the record for its other parts anyway.
+ */
 function findNeeded(
   failures: readonly Failure[],
   record: DecodedRecord,

@@ -1,12 +1,16 @@
+/** Parses the URLs of `--schema-registry`, and finds the login for each of them. */
 import { basicAuthorization } from '../../client/http-request.ts'
 import { readConfigFile } from '../../client/config-file.ts'
 import { ConfigValues } from '../../client/config-values.ts'
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 
-/** The login ends at the last `@`, because a password may hold any character and few people escape it. */
+/**
+ * Splits a URL around its login. The login ends at the last `@`, because a password may hold any
+ * character and few people escape it.
+ */
 const WITH_LOGIN =
   /^(?<scheme>https?:\/\/)(?:(?<user>[^:]*)(?::(?<password>.*))?@)?(?<rest>[^@]+)$/is
-/** A comma that no scheme follows may be part of a password. */
+/** Matches the comma between two URLs. A comma that no scheme follows may be part of a password. */
 const SEPARATOR = /\s*,\s*(?=https?:\/\/|$)/i
 
 export const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
@@ -18,8 +22,11 @@ export interface RegistryServer {
 }
 
 /**
- * Reads a list of URLs, as `schema.registry.url` has it. Throws InvalidArgumentError and InvalidConfigError.
- * @param loginFile a client's config, whose login is for the URLs that have none of their own
+ * Parses a comma-separated list of URLs, as in `schema.registry.url`. Throws InvalidArgumentError
+ * and InvalidConfigError.
+ *
+ * @param loginFile a client's config file, whose login is used for the URLs that have none of their
+ * own
  */
 export function registryServersOf(urls: string, loginFile?: string): RegistryServer[] {
   const login = loginFile === undefined ? undefined : authorizationIn(loginFile)
@@ -27,7 +34,10 @@ export function registryServersOf(urls: string, loginFile?: string): RegistrySer
   return [first, ...others.filter((url) => url !== '')].map((url) => serverOf(url, login))
 }
 
-/** Confluent's clients have both names for the login. */
+/**
+ * Returns the `Authorization` header for the login in a config file, or undefined if it has none.
+ * Confluent's clients accept both property names.
+ */
 function authorizationIn(file: string): string | undefined {
   const { get } = new ConfigValues(readConfigFile(file))
   const login = get('basic.auth.user.info') ?? get('schema.registry.basic.auth.user.info')
@@ -50,7 +60,10 @@ function serverOf(url: string, ofFile: string | undefined): RegistryServer {
   return { base, headers: { accept: MEDIA_TYPE, ...(authorization && { authorization }) } }
 }
 
-/** A text whose `%` are no valid escapes was not escaped. */
+/**
+ * Decodes the percent escapes of a user or password. A text with an invalid escape is assumed not
+ * to be escaped at all.
+ */
 function unescaped(text: string): string {
   try {
     return decodeURIComponent(text)

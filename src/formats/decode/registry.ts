@@ -1,3 +1,8 @@
+/**
+ * An HTTP client for Confluent's Schema Registry and others with the same REST API. It
+ * distinguishes a registry that lacks a schema from one that is unreachable, and from a server that
+ * is no registry at all.
+ */
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { HttpRoutes } from '../../base/platform/http-routes.ts'
@@ -19,13 +24,16 @@ import { MEDIA_TYPE, type RegistryServer, registryServersOf } from './registry-u
 import { MAX_VERSIONS, type SchemaSource, type SchemaVersion } from './schemas.ts'
 
 const RETRY_TIMEOUT_MS = 10_000
-/** The statuses with which a registry that works says that it has no such schema, or does not take it. */
+/** The statuses with which a working registry says that it lacks a schema or rejects it. */
 const REFUSALS = [400, 404, 422]
-/** A registry adds two digits to the status, as in 40403. An unknown path has the status alone as its code. */
+/**
+ * Matches a registry's specific error codes, which add two digits to the status, as in 40403. For
+ * an unknown path the code is the status alone.
+ */
 const OWN_ERROR_CODE = /^4\d{4}$/
 
 interface RegistryOptions {
-  /** How long a request is repeated while the registry is busy or away. */
+  /** How long a request is retried while the registry is busy or unreachable. */
   readonly retryTimeoutMs?: number
   /** A client's config file, which may have the login. */
   readonly loginFile?: string | undefined
@@ -34,14 +42,17 @@ interface RegistryOptions {
 }
 
 /**
- * Asks Confluent's Schema Registry, or another with its REST API. A user and password may be in a URL, and no error shows them.
- * @param urls of the servers of one registry, with commas between them
+ * Returns a source that fetches schemas from a registry. A URL may contain a user and password,
+ * which no error shows.
+ *
+ * @param urls the comma-separated URLs of the servers of one registry
  */
 export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSource {
   const registry = new Registry(urls, options)
   const byId: SchemaSource = async (id, subject) => {
     if (id === undefined) throw new InvalidArgumentError('it names no schema')
-    // A subject may be named after the record, and not every registry then finds the id with that of the topic.
+    // The subject may be named after the record type, and some registries then do not find the id
+    // under the topic's subject. So the id is also tried alone.
     const schema = await (isGuid(id)
       ? registry.ask<RegisteredSchema>(`schemas/guids/${id}`, 'schema')
       : registry.ask<RegisteredSchema>(
@@ -54,7 +65,7 @@ export function schemasAt(urls: string, options: RegistryOptions = {}): SchemaSo
   return Object.assign(byId, { versionsOf: (subject: string) => registry.versionsOf(subject) })
 }
 
-/** The registry works, but lacks what was asked for or finds the request invalid. */
+/** The registry works, but lacks the requested item or finds the request invalid. */
 export class RegistryRefusal extends InvalidArgumentError {
   override readonly name = 'InvalidArgumentError'
   readonly status: number
@@ -68,9 +79,12 @@ export class RegistryRefusal extends InvalidArgumentError {
 export class Registry {
   readonly #options: HttpOptions
   readonly #loginFlag: string
-  /** The one that has answered last comes first, as in Confluent's clients. */
+  /**
+   * The servers in the order in which they are tried. The one that answered last comes first, as in
+   * Confluent's clients.
+   */
   #servers: readonly RegistryServer[]
-  /** A response has shown that this is a registry. */
+  /** Whether a response has shown that the server is a schema registry. */
   #isProven = false
 
   constructor(urls: string, options: RegistryOptions) {
@@ -89,7 +103,10 @@ export class Registry {
     )
   }
 
-  /** Returns none if the registry lacks the subject, or lets this user ask only for ids. */
+  /**
+   * Returns the newest `MAX_VERSIONS` versions of a subject, oldest first. The list is empty if the
+   * registry lacks the subject, or lets this user look up only ids.
+   */
   async versionsOf(subject: string): Promise<SchemaVersion[]> {
     const path = `subjects/${encodeURIComponent(subject)}/versions`
     const { request, status, statusText, body } = await this.#send(path)
@@ -112,8 +129,11 @@ export class Registry {
   }
 
   /**
-   * Throws RegistryRefusal if that is the answer at both paths, and SchemaRegistryError for any other failure.
-   * @param member the string, number or boolean that every right answer has
+   * Sends a request, with `body` if there is one, and returns the JSON response. If the registry
+   * refuses `path`, then `otherPath` is tried. Throws RegistryRefusal if it refuses all paths, and
+   * SchemaRegistryError for any other failure.
+   *
+   * @param member the name of a string, number or boolean that every valid response has
    */
   async ask<T>(
     path: string,
@@ -134,7 +154,7 @@ export class Registry {
       })
     }
     if (!REFUSALS.includes(status)) throw new SchemaRegistryError(message)
-    // A registry says in JSON what it does not have. A proxy or a web server does not.
+    // A registry reports a missing item in JSON, whereas a proxy or a web server does not.
     if (Object.keys(json).length > 0) {
       if (otherPath !== undefined) return this.ask<T>(otherPath, member)
       this.#isProven ||=
@@ -146,7 +166,11 @@ export class Registry {
     })
   }
 
-  /** Some releases of Apicurio have no code of their own for a missing schema, and older registries know no path for GUIDs. */
+  /**
+   * Whether the server can list subjects, which shows that it is a registry. The error code is not
+   * always enough: some releases of Apicurio have no specific code for a missing schema, and older
+   * registries have no path for GUIDs.
+   */
   async #listsSubjects(): Promise<boolean> {
     const { status, body } = await this.#send('subjects?limit=1')
     return status === 200 && body.trimStart().startsWith('[')

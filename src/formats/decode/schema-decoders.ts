@@ -1,3 +1,8 @@
+/**
+ * Creates the decoders that need a schema: `avro`, `protobuf` and `schema`. They remove the framing
+ * that names a record's schema, fetch that schema from a file, a registry or the topic `_schemas`,
+ * and compile it once.
+ */
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import { SCHEMAS_PARTITION } from '../../internal-topics/internal-topics.ts'
@@ -19,13 +24,16 @@ import { schemaTypeOf } from './schema-type.ts'
 import { type SchemaFormat, subjectTypes } from './subject-types.ts'
 import type { Decoder, DecoderFactory } from './source.ts'
 
-/** Decodes a key or value that is written with one schema. */
+/**
+ * Decodes a key or value with one compiled schema. `whole` is the stored bytes, including any
+ * framing.
+ */
 type Decode = (framed: FramedBytes, whole: Buffer) => unknown
 type Compile = (schema: Schema, onNote: NoteOnce) => Promise<Decode>
 
 /**
- * The decoders of Avro or Protobuf, or without a format those of whatever type each schema has. Throws InvalidArgumentError for a
- * schema that is missing or cannot be used.
+ * Returns the factory of the decoders for Avro or Protobuf. If `format` is undefined, each schema's
+ * own type decides. Throws InvalidArgumentError for a schema that is missing or cannot be used.
  */
 export async function schemaDecoders(
   format: 'avro' | 'protobuf' | undefined,
@@ -76,7 +84,10 @@ export async function schemaDecoders(
   return Object.assign(decoderFor, { typesOf })
 }
 
-/** A file of Avro may have comments, which a registry and `append` accept. */
+/**
+ * Calls `use` with an Avro schema, and again with its normalized text if it is not strict JSON. An
+ * Avro file may have comments, which a registry and `append` accept.
+ */
 async function lenient<T>(schema: Schema, use: (schema: Schema) => T | Promise<T>): Promise<T> {
   try {
     return await use(schema)
@@ -92,7 +103,10 @@ async function avro(schema: Schema, dialect: Dialect | undefined): Promise<Decod
   return ({ bytes, schema: id, isGlue }) => decode(bytes, id !== undefined && !isGlue)
 }
 
-/** Compiles the schema of each id once. Failures are kept too, so that a registry is not asked again for each record. */
+/**
+ * Returns a decoder that looks up each record's schema by its id, and compiles it once. Failures
+ * are cached too, so that a registry is not asked again for each record.
+ */
 function decoderWith(
   { schemas: source, findings, readsGlue = false }: SchemaPlace,
   compile: Compile,
@@ -101,11 +115,11 @@ function decoderWith(
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
     const own = findings.of(key)
     const decode = await compile(await own.schema(() => source(id, subject)), own.note)
-    // Later records need not wait.
+    // The function replaces the promise, so that later records need not wait.
     compiled.set(key, decode)
     return decode
   }
-  // Most records have the schema of the one before, and need no key for the map.
+  // Most records have the same schema as the previous one, which saves building a key for the map.
   let last: { id: string | undefined; topic: string; part: string; decode: Decode } | undefined
   return (bytes, context, limit) => {
     const { headers, part, topic } = context
@@ -131,7 +145,11 @@ function decoderWith(
   }
 }
 
-/** One schema for all records, which may be written with or without an id. It is compiled now, so that a mistake in it is not blamed on them. */
+/**
+ * Returns a decoder that uses one schema file for all records, which may be written with or without
+ * a schema id. The schema is compiled at once, so that a mistake in it is not blamed on the
+ * records.
+ */
 async function decoderOfFile(
   format: 'avro' | 'protobuf',
   file: string,
@@ -169,7 +187,8 @@ async function decoderOfFile(
       return asBare
     }
     if (framed.schema === undefined || framed.bytes === bytes) return read(framed)
-    // Bytes without an id may begin like one. Many begin with the 1 that announces a GUID, and few records have a GUID there.
+    // Bytes without an id may begin like one, so both readings are tried. A GUID is tried second,
+    // because many values begin with its magic byte 1, and few records have a GUID there.
     const bare = { schema: undefined, bytes, indexes: bytes }
     const likely = isGuid(framed.schema) ? bare : framed
     try {
@@ -201,7 +220,7 @@ async function decoderOfFile(
   }
 }
 
-/** Undefined if the bytes do not fit. */
+/** Returns the result of `decode`, or undefined if the bytes cannot be decoded. */
 function tried(decode: () => unknown): unknown {
   try {
     return decode()

@@ -1,3 +1,7 @@
+/**
+ * Interprets the schema ids that keys and values carry: whether bytes plausibly have one, how it is
+ * printed, and whether one schema file can serve all ids.
+ */
 import type { RecordHeader } from '../../records/record.ts'
 import { WrongRecordsError } from '../../sources/read/wrong-records-error.ts'
 import type { DecoderFindings } from './findings.ts'
@@ -6,21 +10,32 @@ import { hasGlueHeader } from './glue.ts'
 
 type Part = 'key' | 'value'
 
+/**
+ * The exclusive limit of a plausible schema id. Bytes that begin with a larger one are assumed to
+ * be other data.
+ */
 const MAX_LIKELY_ID = 2 ** 24
 
-/** The member `keySchemaId` or `valueSchemaId` of a record's JSON, after a comma. */
+/**
+ * Returns the member `keySchemaId` or `valueSchemaId` of a record's JSON, after a comma, or
+ * undefined without an id.
+ */
 export function schemaIdJson(part: Part, id: string | undefined): string | undefined {
   return id === undefined ? undefined : `,"${part}SchemaId":${isGuid(id) ? `"${id}"` : id}`
 }
 
-/** The kind of the note on a field that a Protobuf schema lacks. */
+/**
+ * The key under which the note on a field that a Protobuf schema lacks is cached.
+ * {@link secondIdCheck} looks for it.
+ */
 export const UNKNOWN_FIELD = 'unknown field'
 
 /**
- * Returns a function that takes the id of each key or value that one schema file has decoded.
- * Another version of an Avro schema can decode without an error and yet give other values, so the
- * function throws WrongRecordsError at a second id. Protobuf numbers its fields, so it throws only
- * if a record also has a field that the file lacks, whichever of the two comes first.
+ * Returns a check that is called with the schema id of each key or value that is decoded with a
+ * single schema file. Another version of an Avro schema can decode without an error and yet give
+ * wrong values, so the check throws WrongRecordsError at a second id. Protobuf numbers its fields,
+ * so there a second id causes only a note, unless some record, earlier or later, also has a field
+ * that the file lacks.
  */
 export function secondIdCheck(
   format: 'avro' | 'protobuf',
@@ -49,12 +64,18 @@ export function secondIdCheck(
   }
 }
 
-/** No registry gives the id 0, whereas many other bytes begin with zeros. */
+/**
+ * Whether `id` can be a real id. No registry assigns the id 0, whereas much other data begins with
+ * zeros.
+ */
 function isSchemaId(id: string | undefined): id is string {
   return id !== undefined && id !== '0'
 }
 
-/** Whether a decoder has found a schema's id with the bytes, or they seem to have one that it has not looked for. */
+/**
+ * Whether a key or value names a schema: a decoder has found an id with the bytes, or they seem to
+ * have an id or AWS Glue's header.
+ */
 export function namesSchema(
   bytes: Buffer,
   {

@@ -1,3 +1,7 @@
+/**
+ * Decides where a decoder looks for the schemas of a partition's records: in a file, a directory, a
+ * registry, or the topic `_schemas`.
+ */
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { shownOn } from '../../sources/locate/resolve-path.ts'
@@ -11,7 +15,10 @@ import { schemasIn, type SchemaSource } from './schemas.ts'
 import { findSchemasPartition, schemasBeside, schemasInTopic } from './schemas-topic.ts'
 
 export interface DecoderOptions {
-  /** A file, a directory of schemas by id, or a directory with a registry's topic. For Protobuf `#Message` may follow a file. */
+  /**
+   * The path of a schema file, a directory of schemas by id, or a directory with a registry's
+   * topic. For Protobuf, `#Message` may follow a file.
+   */
   readonly schema: string | undefined
   readonly registry: string | undefined
   /** The file that may have the registry's login. */
@@ -22,28 +29,32 @@ export interface DecoderOptions {
   readonly findings: DecoderFindings
 }
 
-/** Where the schemas of a partition's records are. */
+/** The location of the schemas of a partition's records, with the cache for those schemas. */
 export interface SchemaPlace {
   readonly schemas: SchemaSource
   readonly findings: DecoderFindings
-  /** The path of the one schema for all records. */
+  /** The path of the schema file, if a single file serves all records. */
   readonly file?: string
-  /** Only a directory of files can have the schemas of AWS Glue. */
+  /** Whether the location can have the schemas of AWS Glue, which only a directory of files can. */
   readonly readsGlue?: boolean
 }
 
 export interface SchemaPlaces {
-  /** The place that the user has named for all partitions. */
+  /** The location that the user has named for all partitions, if any. */
   readonly given: SchemaPlace | undefined
-  /** Returns the same object for partitions that have the same place. */
+  /**
+   * Returns the location of a partition's schemas, or undefined if it has none. Partitions with the
+   * same location get the same object.
+   */
   readonly find: (source: Pick<RecordSource, 'folder'>) => SchemaPlace | undefined
 }
 
 /**
- * Schemas come from the path that is given, or else from the registry, or else from the topic `_schemas` in the log directory of each
- * partition. Throws InvalidArgumentError for a path that is missing.
+ * Returns the locations of schemas: the path that is given, or else the registry, or else the topic
+ * `_schemas` in the log directory of each partition. Throws InvalidArgumentError for a missing
+ * path.
  *
- * @param message chooses among the files of a descriptor set
+ * @param message the name of a Protobuf message, which chooses among the files of a descriptor set
  */
 export async function schemaPlaces(
   { schema: path, registry, loginFile, loginFlag, findings }: DecoderOptions,

@@ -1,3 +1,4 @@
+/** Determines whether a schema is Avro, Protobuf or JSON Schema, and so which decoder it needs. */
 import { findFile } from '../../base/platform/file-identity.ts'
 import { decodeText, readSmallFile } from '../../base/text/text-file.ts'
 import type { Schema } from '../../schema-types/schema.ts'
@@ -8,14 +9,19 @@ const DECODER_OF_TYPE = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema
 export type SchemaType = keyof typeof DECODER_OF_TYPE
 
 export interface FoundSchema extends Schema {
-  /** The file that it was read from. */
+  /**
+   * The file that the schema was read from. It is absent for a schema from a registry or its topic.
+   */
   readonly path?: string
 }
 
-/** JSON Schema has none of these types. */
+/** Matches the type names that Avro has and JSON Schema does not. */
 const OF_AVRO = /"type"\s*:\s*"(?:record|enum|fixed|map|int|long|float|double|bytes)"/
 
-/** The type that a registry gives, where Avro is the default. The extension of a file tells its type, or else its text does. */
+/**
+ * Returns the type of a schema. A registry states it, with Avro as the default. The type of a file
+ * is guessed from its extension and its text.
+ */
 export function schemaTypeOf({ type, path, text }: Omit<FoundSchema, 'references'>): SchemaType {
   if (path === undefined) return type === 'PROTOBUF' || type === 'JSON' ? type : 'AVRO'
   if (/\.avsc$/i.test(path) || /^\s*["[]/.test(text)) return 'AVRO'
@@ -24,8 +30,9 @@ export function schemaTypeOf({ type, path, text }: Omit<FoundSchema, 'references
 }
 
 /**
- * The name of the decoder that the path of `--value-schema` or `--key-schema` needs. A directory can have schemas of each type, and a
- * pipe can be read only once, so both get the decoder `schema`.
+ * Returns the name of the decoder for the path of `--value-schema` or `--key-schema`. A directory
+ * can have schemas of every type, and a pipe can be read only once, so both get the decoder
+ * `schema`.
  */
 export function decoderOfSchemas(path: string): string {
   const file = findFile(path)
@@ -36,7 +43,10 @@ export function decoderOfSchemas(path: string): string {
   return DECODER_OF_TYPE[schemaTypeOf({ path, text: decodeText(bytes, path) })]
 }
 
-/** A set begins with two tags, each with a length, and then the name of its first file. */
+/**
+ * Whether a file is a compiled Protobuf `FileDescriptorSet`. That begins with two tags, each with a
+ * length, and then the name of its first `.proto` file.
+ */
 export function isDescriptorSet(bytes: Buffer): boolean {
   const start = bytes.toString('latin1', 0, 1024)
   // The tags are line feeds, so a text can begin alike, but it has no bytes below a tab.

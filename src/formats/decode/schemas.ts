@@ -1,3 +1,7 @@
+/**
+ * Defines the interface through which decoders fetch schemas, and implements it for a schema file
+ * or a directory of them.
+ */
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -10,14 +14,19 @@ import { storageIoError } from '../../storage/index.ts'
 import { type FoundSchema, isDescriptorSet } from './schema-type.ts'
 
 /**
- * Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none, and
- * SchemaRegistryError if that cannot be found out.
+ * Finds the schema with an id or GUID. An undefined `id` asks for the schema of bytes that name
+ * none. Throws InvalidArgumentError if there is no such schema, and SchemaRegistryError if that
+ * cannot be determined.
  *
- * @param subject such as `orders-value`; it tells apart the contexts of a registry, each of which has its own ids
+ * @param subject a subject such as `orders-value`. It distinguishes the contexts of a registry,
+ * each of which has its own ids.
  */
 export interface SchemaSource {
   (id: string | undefined, subject: string): Promise<FoundSchema>
-  /** The newest {@link MAX_VERSIONS} versions of a subject, the oldest of them first. Files have no subjects. */
+  /**
+   * Returns the newest {@link MAX_VERSIONS} versions of a subject, oldest first. It is absent for
+   * files, which have no subjects.
+   */
   readonly versionsOf?: (subject: string) => Promise<readonly SchemaVersion[]>
 }
 
@@ -26,14 +35,18 @@ export interface SchemaVersion {
   readonly schema: Schema
 }
 
-/** Each version takes a request to a registry, and has to be parsed. */
+/**
+ * The maximum number of versions that are read for a subject. Each costs a request to the registry,
+ * and has to be parsed.
+ */
 export const MAX_VERSIONS = 100
 
 /**
- * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory
- * and in those above, because a file does not say where the paths of its imports begin.
+ * Returns a source that reads one file for all records, or a directory with a file for each id,
+ * such as `7.avsc`. The imports of a `.proto` file are searched in its directory and in all those
+ * above, because a file does not say where the paths of its imports begin.
  *
- * @param message chooses among the files of a descriptor set
+ * @param message the name of a Protobuf message, which chooses among the files of a descriptor set
  */
 export function schemasIn(
   path: string,
@@ -70,11 +83,19 @@ export function schemasIn(
   }
 }
 
-/** A schema that is named by its id or GUID. An export such as `2026.csv` may lie beside it. */
+/**
+ * Matches the name of a schema file, which is an id or GUID. It excludes an export such as
+ * `2026.csv`, which may be in the same directory.
+ */
 const ID_NAME = /^(?:\d+|[\da-f-]{36})(?:\.(?!(?:[ct]sv|ndjson|jsonl|parquet)$)[^.]*)?$/i
 const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?["']([^"']+)["']/gm
 
-/** @param importedBy files that wait for this one, which it does not read again */
+/**
+ * Reads a schema with the files that it imports.
+ *
+ * @param importedBy the chain of files that import this one. They are not read again, which ends a
+ * cycle.
+ */
 function readSchema(path: string, bytes: Buffer, importedBy: readonly string[] = []): Schema {
   const file = resolve(path)
   const text = decodeText(bytes, file)
@@ -88,7 +109,7 @@ function readSchema(path: string, bytes: Buffer, importedBy: readonly string[] =
   return { text, references }
 }
 
-/** The files that {@link schemasIn} may read for a path. */
+/** Lists the files that {@link schemasInFiles} may read for a path, including imports. */
 export function schemaFiles(path: string): string[] {
   const names = (ifReachable(() => readdirSync(path)) ?? []).filter((name) => ID_NAME.test(name))
   const files = new Set([resolve(path), ...names.map((name) => resolve(path, name))])

@@ -1,3 +1,7 @@
+/**
+ * Finds the column types of all versions of a topic's subject, or of the one schema file, so that
+ * the columns of an export do not depend on its records (formats/decode/declared-types.ts).
+ */
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { Schema } from '../../schema-types/schema.ts'
@@ -9,20 +13,32 @@ import { type SchemaType, schemaTypeOf } from './schema-type.ts'
 
 /** The types of the schemas that the keys or values of a topic may have, whether or not a record has them. */
 export interface SubjectTypes {
-  /** Whether a file or the topic's subject has the schemas, so that no record has to name them. */
+  /**
+   * Whether a file or the topic's subject supplies the schemas, so that they need not be discovered
+   * from records.
+   */
   readonly areListed: boolean
-  /** The oldest comes first. */
+  /**
+   * Returns the types, oldest first. `seen` adds the schema ids and Protobuf messages that records
+   * have.
+   */
   readonly typesFor: (met: MetSchemas) => Promise<ColumnType[]>
 }
 
+/** The conversion of the schemas of one format to column types. */
 export interface SchemaFormat {
-  /** Undefined if schemas of every type are read. */
+  /** The type of the schemas that are used, or undefined if those of every type are. */
   readonly type: SchemaType | undefined
-  /** A schema of Protobuf has a type for each message that records have. */
+  /**
+   * Returns the column types of a schema. A Protobuf schema yields one for each message in `seen`.
+   */
   readonly typesOf: (schema: Schema, met: MetSchemas) => ColumnType[] | Promise<ColumnType[]>
 }
 
-/** Throws SchemaRegistryError. */
+/**
+ * Looks up the schemas of a subject at a location. Schemas that are missing or invalid are skipped.
+ * Throws SchemaRegistryError.
+ */
 export async function subjectTypes(
   { schemas, findings, file }: SchemaPlace,
   subject: string,
@@ -51,7 +67,8 @@ export async function subjectTypes(
         () =>
           Promise.resolve(schema),
     )
-    // The values of Avro and Protobuf bring their types along.
+    // Only the ids of JSON Schemas are looked up, because decoded Avro and Protobuf values carry
+    // their types already.
     for (const id of (type ?? 'JSON') === 'JSON' ? met.ids : [])
       if (!versions.some((version) => String(version.id) === id))
         loads.push(() => schemas(id, subject))

@@ -4,7 +4,8 @@ import { decodedBytesOf, jsonTextOf, typedValueOf } from './json-text.ts'
 import { type Decoder, isPromiseLike } from './record-decoder.ts'
 
 /**
- * Kafka Streams appends the window to the bytes of a key. Times are milliseconds since 1970.
+ * The kinds of windowed keys of Kafka Streams, which appends the window to the bytes of the key.
+ * Times are milliseconds since 1970.
  *
  *   session        key, end int64, start int64        output topics and changelogs
  *   window         key, start int64                   output topics
@@ -23,11 +24,17 @@ interface Window {
 }
 
 const WINDOW_BYTES = { session: 16, window: 8, 'window-store': 12 }
-/** The last time that a `Date` holds. Eight bytes of text give a larger number. */
+/**
+ * The latest time that a `Date` holds. Eight bytes of text give a larger number, so they are not
+ * mistaken for a time.
+ */
 const MAX_TIME_MS = 8_640_000_000_000_000n
 const TIME: ColumnType = { kind: 'timestamp', unit: 'MILLIS', isUtc: true }
 
-/** Divides a key into the inner key and its window; undefined if it ends with no such window. */
+/**
+ * Splits a key into the inner key and its window. Returns undefined if it does not end with a
+ * plausible window of this kind.
+ */
 export function findWindow(
   kind: WindowKind,
   bytes: Buffer,
@@ -58,7 +65,9 @@ export function windowedDecoder(kind: WindowKind, decodeInner: Decoder): Decoder
 class WindowedKey extends TypedValue {
   override readonly innerKey: Buffer
 
-  /** @param decoded what the inner decoder has made of `bytes` */
+  /**
+   * @param decoded the result of the inner decoder for `bytes`, which are those of the inner key
+   */
   constructor(decoded: unknown, bytes: Buffer, window: Window) {
     const key = typedValueOf(decoded)
     const fields = new Map([['key', key.type]])
