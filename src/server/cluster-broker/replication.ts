@@ -25,7 +25,10 @@ import { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import { Roles } from './roles.ts'
 import { clusterCoordinator } from './verification.ts'
 
-/** A leader waits 30 s for its replicas before it responds. Giving up sooner is unsafe, because the marker may still arrive. */
+/**
+ * The timeout of a WriteTxnMarkers request. A leader waits 30 s for its replicas before it
+ * responds. Giving up sooner is unsafe, because the marker may still arrive.
+ */
 const MARKERS_TIMEOUT_MS = 35_000
 
 interface Parts {
@@ -36,16 +39,23 @@ interface Parts {
   readonly authorizer: Authorizer | undefined
 }
 
-/** Connects the logs of a registered broker with the rest of the cluster: its services, its roles, and its connections to other brokers. */
+/**
+ * Wires the logs of a registered broker to the rest of the cluster. It creates the services that
+ * handle requests, the `Roles` that lead and follow partitions, and the connections to other
+ * brokers.
+ */
 export class Replication {
   readonly services: BrokerServices
   readonly roles: Roles
-  /** Which partition directories the start has renamed as strays, one sentence each. */
+  /** One sentence for each partition directory that the start has renamed as a stray. */
   readonly strays: string[] = []
   readonly #setup: BrokerSetup
   readonly #parts: Parts
   readonly #now: () => ClusterImage
-  /** Verifications have connections of their own, because fetches wait for records and markers wait for replicas. */
+  /**
+   * The connections on which transactions are verified with their coordinators. They are separate,
+   * because fetches wait for records and markers wait for replicas.
+   */
   readonly #verifications: BrokerConnections
   readonly #markerConnections: BrokerConnections
   readonly #markers: MarkersToLeaders
@@ -165,7 +175,10 @@ export class Replication {
     })
   }
 
-  /** Takes a failed log directory offline, so that other replicas can lead its partitions. The last one ends the broker, as in Kafka. */
+  /**
+   * Takes a failed log directory offline, so that other replicas can lead its partitions. The
+   * failure of the last directory stops the broker, as in Kafka.
+   */
   #diskFailed(error: unknown, partition?: TopicPartition): void {
     const { logs, lifecycle } = this.#parts
     const { length } = logs.failedIds
@@ -177,7 +190,10 @@ export class Replication {
     this.roles.dropOffline()
   }
 
-  /** Takes the roles that a new image gives this broker. @param before undefined for the first image */
+  /**
+   * Applies the configs and the roles of leader and follower that a new image gives this broker.
+   * @param before undefined for the first image
+   */
   *apply(before: ClusterImage | undefined, now: ClusterImage): Steps<void> {
     this.#verifications.dropOutdated()
     // Configs come first: clients see the new ones already, and thousands of new logs take many seconds.
@@ -204,7 +220,11 @@ export class Replication {
     })
   }
 
-  /** A single node reopens a log whose write has failed. A leader must not, because the repaired log may lack records that its followers have. */
+  /**
+   * Fails the log directory of each log that a failed write has closed. A single node would reopen
+   * such a log, but a leader must not, because the recovered log may lack records that its
+   * followers have.
+   */
   *#failBrokenLogs(): Steps<void> {
     for (const managed of this.#parts.logs.logs.values()) {
       yield

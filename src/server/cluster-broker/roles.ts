@@ -1,3 +1,7 @@
+/**
+ * Makes a broker the leader or a follower of the partitions that the metadata assigns to it. The
+ * work is done in generators (`Steps`), at whose yields the event loop may serve clients.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { PartitionCopy } from '../../client/replica-fetcher/partition-copy.ts'
@@ -27,7 +31,7 @@ import { type IsrChange, LeaderPartition } from './leader-partition.ts'
 import type { ClusterImage } from './metadata.ts'
 import { isTiered } from '../../internal-topics/placement/tiering.ts'
 
-/** How many unchanged partitions or topics one step looks at. */
+/** The number of unchanged partitions or topics that are checked between two yields. */
 const LOOKS_PER_STEP = 200
 /** How many logs are created before the next change of the metadata is read. Each takes milliseconds. */
 const CREATED_AT_ONCE = 50
@@ -43,21 +47,27 @@ export interface RolesOptions {
   /** See `ClusterBrokerOptions.isAlive`. */
   readonly isAlive?: ((brokerId: number) => boolean) | undefined
   readonly onFailure: (task: string, error: unknown) => void
-  /** The disk of a partition, or else of the error's file, has failed. The broker must no longer lead what is on it. */
+  /**
+   * Called when the disk of a partition has failed, or without a partition, the disk of the error's
+   * file. The broker must stop leading the partitions on it.
+   */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
-  /** A replica is in another log directory than the metadata says. */
+  /** Called when a replica is in another log directory than the metadata says. */
   readonly onPlaced: (assignment: DirectoryAssignment) => void
-  /** The start has renamed a partition directory that the metadata does not assign to this broker. */
+  /**
+   * Called when the start has renamed a partition directory that the metadata does not assign to
+   * this broker.
+   */
   readonly onStray?: ((stray: StrayFolder) => void) | undefined
-  /** Is told what a follower has truncated or missed. */
+  /** Receives notices on the offsets that a follower has truncated or missed. */
   readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
-  /** Is told of each change of leader, ISR or replicas after the first image. */
+  /** Receives a line for each change of leader, ISR or replicas after the first image. */
   readonly onPartitionChange?: ((text: string) => void) | undefined
-  /** Called when a partition that this node leads, or led, gets a leader or a leader epoch. */
+  /** Called when this node begins a leader epoch of a partition, or stops leading it. */
   readonly onLeaderChange: (topic: string, partition: number) => void
 }
 
-/** A replica of this node, as the metadata has it. */
+/** A replica that the metadata assigns to this node. */
 interface Assigned {
   readonly topic: string
   readonly topicId: string
@@ -66,8 +76,8 @@ interface Assigned {
 }
 
 /**
- * Whether this broker leads or follows each partition. It compares each image of the metadata with the one before,
- * and creates, leads, follows and deletes logs accordingly.
+ * Tracks whether this broker leads or follows each partition. It compares each image of the
+ * metadata with the one before, and creates, leads, follows and deletes logs accordingly.
  *
  * Kafka: image/TopicsDelta.java (localChanges), core/server/ReplicaManager.scala (applyDelta)
  */
@@ -81,14 +91,20 @@ export class Roles {
   /** The failing replicas that were already reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
   #looks = 0
-  /** Creates, in the background, the logs that the last image has left to do. */
+  /**
+   * The background task that creates the remaining logs of the last image. Replacing it cancels the
+   * task.
+   */
   #creation: Steps<void> | undefined
   /** Resolves when the renaming of deleted partition directories is durable. */
   #removal: Promise<void> | undefined
   #lagTimer: NodeJS.Timeout | undefined
   /** Counts the expansions and shrinks of ISRs, for the metrics. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
-  /** A controlled shutdown is under way. Partitions whose ISR the broker has left need no longer be followed. */
+  /**
+   * Whether a controlled shutdown is under way. Partitions whose ISR the broker has left are then
+   * not followed.
+   */
   isLeaving = false
 
   constructor(now: ClusterImage, options: RolesOptions) {
@@ -129,7 +145,7 @@ export class Roles {
     return this.#led
   }
 
-  /** Copies of partitions that others lead. */
+  /** The replicas that this node follows. */
   get followed(): Iterable<PartitionCopy> {
     return this.#followed.values()
   }
@@ -146,7 +162,7 @@ export class Roles {
     const assigned = yield* this.#assigned()
     const { logs, offline } = this.#options.logs
     let hasRemoved = false
-    // A topic may have been created again under the same name.
+    // Topic ids are compared, because a topic may have been created again under the same name.
     for (const [key, managed] of [...logs]) {
       if (this.#isStepOver()) yield
       if (assigned.get(key)?.topicId === managed.topicId) continue
@@ -172,13 +188,16 @@ export class Roles {
       } else if (missing.has(replica.topic)) missing.get(replica.topic)?.push(replica)
       else missing.set(replica.topic, [replica])
     }
-    // A small topic does not wait for a large one.
+    // Small topics go first, so that they do not wait for a large one.
     const wanted = [...missing.values()].sort((a, b) => a.length - b.length).flat()
     yield* this.#create(wanted.splice(0, CREATED_AT_ONCE))
     if (wanted.length > 0) this.#createLater(wanted)
   }
 
-  /** The next image cancels this, and works out again which logs are missing. */
+  /**
+   * Creates logs in the background. The next image cancels this, and works out again which logs are
+   * missing.
+   */
   #createLater(wanted: readonly Assigned[]): void {
     const steps = (this.#creation = this.#create(wanted))
     runInBackground(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
@@ -193,7 +212,7 @@ export class Roles {
       if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
       const key = partitionKey(replica.topic, replica.partition)
       const prepared = this.#options.logs.prepareCreation(replica)
-      // A failure is ignored here, because the creation meets it too and reports it.
+      // A failure is ignored here, because the creation below runs into it too and reports it.
       if (prepared !== undefined) yield prepared.catch(() => undefined)
       this.#attempt(key, replica, () => this.#take(key, replica))
       yield
@@ -218,7 +237,10 @@ export class Roles {
     return found
   }
 
-  /** One partition that fails must not keep the others from their roles. */
+  /**
+   * Runs the work for one partition, and reports its failure without throwing, so that the other
+   * partitions still get their roles.
+   */
   #attempt(key: string, partition: TopicPartition, work: () => void): void {
     try {
       work()
@@ -275,7 +297,7 @@ export class Roles {
     replicas.purgatory.check(key)
   }
 
-  /** Why this broker cannot serve a replica; undefined if it can. */
+  /** Returns the reason why this broker cannot serve a replica, or undefined if it can. */
   #obstacleTo(key: string, topic: string): KafkatsError | undefined {
     // The file system's own error would be taken for a failure of the disk.
     if (key.length > MAX_FOLDER_NAME_LENGTH) {

@@ -11,8 +11,9 @@ export interface Protection {
 }
 
 /**
- * All brokers of a cluster use the same protocol, so a broker that authenticates to the others requires
- * authentication too.
+ * Derives the inter-broker security from the listener's options and the broker's own credentials.
+ * All brokers of a cluster use the same protocol, so a broker that authenticates to the others
+ * requires authentication too.
  * @throws InvalidArgumentError if TLS or SASL is configured for only one of the two directions
  */
 export function protectionOf(

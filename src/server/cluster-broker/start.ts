@@ -35,7 +35,10 @@ import { type BrokerSetup, type ClusterBrokerOptions, setupOf } from './options.
 import { replicationMetrics } from './replication-metrics.ts'
 import { Replication } from './replication.ts'
 
-/** Registers what has to be closed if the start fails. The last one is closed first. */
+/**
+ * Registers a function that closes something if the start fails. The functions run in reverse
+ * order.
+ */
 type OnFailedStart = (close: () => unknown) => void
 
 /** Client quotas that Kafka's brokers enforce and this one does not. */
@@ -54,7 +57,8 @@ export async function startClusterBroker(options: ClusterBrokerOptions): Promise
   try {
     return await start(setup, (close) => toClose.unshift(close))
   } catch (error) {
-    // On a full disk the logs fail to close too. Whatever stayed open would keep the process alive.
+    // Failures of closing are only reported: on a full disk the logs fail to close too, and
+    // anything that stayed open would keep the process alive.
     for (const close of toClose) await Promise.resolve().then(close).catch(setup.failed('stop'))
     throw error
   }
@@ -159,7 +163,10 @@ async function start(setup: BrokerSetup, onFailedStart: OnFailedStart): Promise<
   })
 }
 
-/** Reads whose the log directories are, and refuses those of another cluster, node or running broker. */
+/**
+ * Reads the identities of the log directories, and refuses those of another cluster, node or
+ * running broker.
+ */
 async function identify(
   { config, dirs, nodeId }: BrokerSetup,
   controllers: Controllers,

@@ -1,3 +1,7 @@
+/**
+ * Lets a partition leader ask the transaction coordinator, before it appends a transactional batch,
+ * whether the partition belongs to the producer's transaction, or have it added (KIP-890).
+ */
 import { RequestBatcher } from '../../client/request-batcher.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import type { AddPartitionsToTxnTransaction } from '../../protocol/messages/add-partitions-to-txn-request.ts'
@@ -18,8 +22,8 @@ import { type ClusterImage, coordinatorOf } from './metadata.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
 /**
- * The limit for the produce requests that wait for one coordinator. They use the request memory that other
- * producers need too.
+ * The limit for the total size of the produce requests that wait for one coordinator. They use the
+ * request memory that other producers need too.
  */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
 /**
@@ -34,8 +38,9 @@ const PARTITIONS_AT_ONCE = 2000
 const ID_BYTES_PER_PARTITION = 100
 
 /**
- * Verifies a transaction with its coordinator, unless too much is waiting for that one. This broker's own
- * coordinator is called directly, so that a verification waits only for the replicas of its own partition.
+ * Returns a function that verifies a transaction with its coordinator, or fails it if too many
+ * bytes are waiting for that coordinator. This broker's own coordinator is called directly, so that
+ * a verification waits only for the replicas of its own partition.
  */
 export function clusterCoordinator(
   now: () => ClusterImage,
@@ -112,7 +117,7 @@ function remoteCoordinator(
   }
 }
 
-/** The error of each partition. */
+/** Returns the error of each partition, by `partitionKey`. */
 function errorsOf(result: AddPartitionsToTxnResult | undefined): ReadonlyMap<string, ErrorName> {
   const errors = new Map<string, ErrorName>()
   for (const { name, resultsByPartition } of result?.topicResults ?? []) {
@@ -123,7 +128,10 @@ function errorsOf(result: AddPartitionsToTxnResult | undefined): ReadonlyMap<str
   return errors
 }
 
-/** Producers retry after this error, and by then another broker may be the coordinator. */
+/**
+ * Returns COORDINATOR_NOT_AVAILABLE for each partition. Producers retry after this error, and by
+ * then another broker may be the coordinator.
+ */
 function unavailable(partitions: readonly unknown[]): ErrorName[] {
   return partitions.map(() => 'COORDINATOR_NOT_AVAILABLE')
 }

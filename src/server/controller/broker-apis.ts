@@ -21,6 +21,7 @@ import { PRODUCER_ID_BLOCK } from './cluster-control.ts'
 import { CONTROLLER_ID } from './metadata-log.ts'
 import type { Controls } from './metadata-store.ts'
 
+/** The `endpointType` with which DescribeCluster lists controllers. */
 const CONTROLLER_ENDPOINTS = 2
 const STALE = ERROR_CODES.STALE_BROKER_EPOCH
 

@@ -15,19 +15,23 @@ export interface SessionOptions {
   /** `broker.session.timeout.ms`: a broker that sends no heartbeat for this long is fenced. */
   readonly sessionTimeoutMs: number
   /**
-   * Whether a broker is known to be running and connected. Its session then never expires. Brokers in
-   * the controller's own process fall silent whenever a test blocks the event loop, and that must not
-   * cause elections. A broker that is known to be gone is not unfenced by a heartbeat that was still queued.
+   * Returns whether a broker is known to be running and connected. Its session then never expires.
+   * Brokers in the controller's own process fall silent whenever a test blocks the event loop, and
+   * that must not cause elections. A broker that is known to be gone is not unfenced by a heartbeat
+   * that was still queued.
    */
   readonly isAlive?: ((brokerId: number, brokerEpoch: bigint) => boolean) | undefined
 }
 
-/** What the heartbeats of a broker have said. */
+/** The state of a broker according to its heartbeats. */
 interface Session {
-  /** When the broker last sent one, or was last known to be alive. */
+  /** The time at which the broker last sent a heartbeat, or was last known to be alive. */
   heardAt: number
   readonly metadataOffset: bigint
-  /** The last record of the broker's controlled shutdown. The other brokers must see it before this one may stop. */
+  /**
+   * The offset of the last record of the broker's controlled shutdown, if that has begun. The other
+   * brokers must apply that record before this one may stop.
+   */
   readonly shutdownOffset: bigint | undefined
 }
 
@@ -61,17 +65,21 @@ export class ClusterControl {
     this.#replication = replication
     this.#options = options
     this.#say = say
-    // The brokers of an earlier run ended with it, and their addresses mean nothing any more.
+    // The brokers of an earlier run ended with it, so their registered addresses are stale.
     for (const broker of [...this.#brokers.values()]) this.#fence(broker, 'the cluster restarts')
   }
 
-  /** @returns the broker epoch, or why the broker is refused */
+  /**
+   * Handles a BrokerRegistration request.
+   * @returns the broker epoch, or the error with which the broker is refused
+   */
   register(request: BrokerRegistrationRequest): bigint | ErrorName {
     const { brokerId, incarnationId, features, rack, logDirs } = request
     const known = this.#brokers.get(brokerId)
     if (request.clusterId !== this.#log.clusterId) return 'INCONSISTENT_CLUSTER_ID'
     if (known?.incarnationId === incarnationId) return known.brokerEpoch
-    // Kafka also lets a fenced broker wait until its session is over, which would only slow a test down.
+    // Kafka also makes a fenced broker wait until its session is over, which would only slow a test
+    // down.
     if (known?.fenced === false && !this.#hasExpired(known)) {
       return 'DUPLICATE_BROKER_REGISTRATION'
     }

@@ -26,7 +26,9 @@ import { partitionApis } from './partition-apis.ts'
 import { ReplicationControl } from './replication-control.ts'
 import { TopicControl } from './topic-control.ts'
 
-/** The release whose controller this one decides like. It also sets the features of a new cluster. */
+/**
+ * The Kafka release whose controller this one imitates. It also sets the features of a new cluster.
+ */
 const RELEASE = '4.1'
 /** How often in one session timeout the controller looks for brokers whose session is over. */
 const CHECKS_PER_SESSION = 3
@@ -35,11 +37,14 @@ export interface ControllerOptions
   extends SessionOptions, Pick<BrokerOptions, 'advertised' | 'onTaskFailure' | 'port'> {
   /** The directory of the metadata log; created if it is missing. */
   readonly dir: string
-  /** The disk unless given. */
+  /** The file system of the metadata log; the disk by default. */
   readonly fs?: FileSystem | undefined
   /** How long a fetch waits for new metadata, in place of the time that the broker asks for. */
   readonly fetchWaitMs?: number | undefined
-  /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */
+  /**
+   * The broker config with the defaults of topics, such as `num.partitions`, and the authorizer's
+   * configs.
+   */
   readonly config: BrokerConfig
   /** Resolves when the brokers have applied the metadata. The response to a forwarded request waits for it. */
   readonly whenApplied?: (() => Promise<void> | undefined) | undefined
@@ -121,7 +126,10 @@ export class Controller implements Controls {
     return this.#listener?.address ?? assert.fail('the controller has started')
   }
 
-  /** What the admin handlers of a single node need in order to work on this cluster. */
+  /**
+   * Returns the services with which the admin handlers of a single node work on this cluster.
+   * @param nodeId the node whose own dynamic configs the handlers show and alter
+   */
   adminServices(nodeId = CONTROLLER_ID): AdminServices {
     const { config } = this.#options
     const metadata = new ControllerMetadataStore(this, nodeId)
@@ -152,7 +160,10 @@ export class Controller implements Controls {
   }
 }
 
-/** What `kafka-storage format` and the first controller write: the features, and the cluster's `min.insync.replicas`, which ELR needs. */
+/**
+ * Returns the records that `kafka-storage format` and the first controller write: the features, and
+ * the cluster's `min.insync.replicas`, which eligible leader replicas (ELR) need.
+ */
 function bootstrapRecords(config: BrokerConfig): MetadataRecord[] {
   const minIsr = config.topicDefaults['min.insync.replicas'] ?? '1'
   return [

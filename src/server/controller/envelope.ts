@@ -47,7 +47,10 @@ export function envelopeHandler(
   })
 }
 
-/** The broker whose own configs a request alters. A broker forwards only its own, so there is at most one. */
+/**
+ * Returns the broker whose own configs a request alters, or the controller's id if there is none. A
+ * broker forwards only changes of its own configs, so there is at most one.
+ */
 function configuredNodeOf(requestData: Buffer): number {
   const { api, header, reader } = readRequestStart(requestData)
   const message = [ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST].find(
@@ -61,20 +64,23 @@ function configuredNodeOf(requestData: Buffer): number {
   return broker === undefined ? CONTROLLER_ID : Number(broker.resourceName)
 }
 
-/** @param principal an int16 version, and then the message */
+/**
+ * Decodes the user name of a principal, which is an int16 version and then a `DefaultPrincipalData`
+ * message.
+ */
 function userOf(principal: Buffer): string {
   const reader = new ProtocolReader(principal)
   return readDefaultPrincipalData(reader, reader.int16()).name
 }
 
-/** @param bytes 4 of an IPv4 address or 16 of an IPv6 address */
+/** Formats the 4 bytes of an IPv4 address or the 16 bytes of an IPv6 address. */
 function addressOf(bytes: Buffer): string {
   if (bytes.length === 4) return bytes.join('.')
   const address = bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:')
   return new SocketAddress({ address, family: 'ipv6' }).address
 }
 
-/** A response without the size in front of it. */
+/** Returns the bytes of a response without its size prefix. */
 function bytesOf({ parts, tail }: Exclude<Answer, string>): Buffer {
   const all = [...parts, ...[...(tail?.pieces ?? [])].flat()].map((part) => {
     assert(ArrayBuffer.isView(part), 'an admin response has no slices of log files')

@@ -38,12 +38,13 @@ interface StoredBatch {
 }
 
 /**
- * The controller's `__cluster_metadata` log in Kafka's format, and the state that its records add up
- * to. The controller is the only voter, so a record is committed as soon as it is on the disk.
+ * The `__cluster_metadata` log of the test controller, in Kafka's format, and the state that
+ * results from replaying it. The controller is the only voter, so a record is committed as soon as
+ * it is on the disk.
  */
 export class ControllerLog {
   readonly clusterId: string
-  /** Each opening begins a new epoch of the log. */
+  /** The leader epoch of the log. Each opening begins a new one. */
   readonly epoch: number
   readonly state: MetadataState
   readonly #log: Log
@@ -55,7 +56,7 @@ export class ControllerLog {
 
   /**
    * Opens the log in a directory, which is created if it is missing.
-   * @param onChange is told of each change of a partition's leader, ISR or replicas
+   * @param onChange receives a line for each change of a partition's leader, ISR or replicas
    * @throws PartitionLockedError if another controller has the directory
    */
   constructor(disk: FileSystem, dir: string, onChange: (text: string) => void) {
@@ -121,7 +122,10 @@ export class ControllerLog {
     this.#batches.push({ baseOffset, bytes })
   }
 
-  /** @returns what the record has changed in a partition, if that is worth a line in the log */
+  /**
+   * Applies a record to the state. Returns a line for `onChange` if it has changed a partition's
+   * leader, ISR or replicas.
+   */
   #replay(record: MetadataRecord): string | undefined {
     if (record.type !== 'PartitionRecord' && record.type !== 'PartitionChangeRecord') {
       this.state.replay(record)
@@ -135,7 +139,7 @@ export class ControllerLog {
     return topic && after && partitionChangeText(`${topic.name}-${partitionId}`, before, after)
   }
 
-  /** Whole batches, beginning with the one that holds the offset. */
+  /** Returns whole batches, beginning with the one that holds the offset. */
   read(offset: bigint): Buffer {
     const found: Buffer[] = []
     let size = 0

@@ -20,7 +20,10 @@ export interface Controls {
   readonly topics: TopicControl
 }
 
-/** The controller's log as the store to which a single node's handlers write configs, quotas, users, ACLs and features. */
+/**
+ * Adapts the test controller's log to `MetadataStore`, so that the admin handlers of a single node
+ * can write configs, quotas, users, ACLs and features to it.
+ */
 export class ControllerMetadataStore implements MetadataStore {
   readonly #controls: Controls
   readonly #nodeId: number
@@ -52,7 +55,8 @@ export class ControllerMetadataStore implements MetadataStore {
           : [...this.#recordsOf(change), ...this.#elrResets(change)],
       ),
     )
-    // A config may have allowed unclean elections.
+    // A changed config may have enabled unclean elections, so partitions without a leader are tried
+    // again.
     log.write(replication.electMissingLeaders())
     return this.image
   }
@@ -60,11 +64,16 @@ export class ControllerMetadataStore implements MetadataStore {
   #recordsOf(change: MetadataChange): MetadataRecord[] {
     const { image } = this
     const level = metadataLevel(image.features)
-    // Only the records of partitions and producer ids name a broker, and those do not come through here.
+    // The broker's identity is a placeholder. Only the records of partitions and producer ids name
+    // a broker, and those do not come through here.
     return recordsOfChange(change, image, { nodeId: -1, directoryId: '', brokerEpoch: -1n, level })
   }
 
-  /** Eligible leader replicas are complete only under the `min.insync.replicas` with which they left the ISR. */
+  /**
+   * Returns the record that clears the eligible leader replicas (ELR) when `min.insync.replicas`
+   * changes. Such replicas are known to have all acknowledged records only under the value with
+   * which they left the ISR.
+   */
   #elrResets(change: MetadataChange): MetadataRecord[] {
     if (change.kind !== 'configure' || !change.values.has('min.insync.replicas')) return []
     const { type, name } = change.resource

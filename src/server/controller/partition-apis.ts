@@ -20,7 +20,7 @@ import {
 import type { Controls } from './metadata-store.ts'
 import { isReassigning } from './partition-change.ts'
 
-/** By the `electionType` of a request. */
+/** The kinds of election, indexed by the `electionType` of a request. */
 const ELECTIONS = ['preferred', 'unclean'] as const
 
 /**
@@ -58,7 +58,8 @@ function electLeaders({ log, replication }: Controls): ApiHandler {
         topic,
         partitionResult: partitions
           .map((partitionId) => ({ partitionId, ...elect(topic, partitionId) }))
-          // A request for all partitions does not hear of those that had the right leader already.
+          // The response to a request for all partitions omits those that had the right leader
+          // already.
           .filter(
             ({ errorCode }) => topicPartitions ?? errorCode !== ERROR_CODES.ELECTION_NOT_NEEDED,
           ),

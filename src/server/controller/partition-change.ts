@@ -1,3 +1,8 @@
+/**
+ * The test controller's rules for electing leaders and changing replicas, as pure functions. ELR
+ * stands for eligible leader replicas (KIP-966): replicas outside the ISR that still have every
+ * acknowledged record.
+ */
 import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 
@@ -16,7 +21,7 @@ type Brokers = readonly number[]
  */
 export type Election = 'online' | 'preferred' | 'unclean'
 
-/** The change that is wanted for a partition. Whatever is left out stays as it is. */
+/** The change that is wanted for a partition. Omitted fields stay as they are. */
 export interface PartitionTarget {
   readonly isr?: Brokers
   readonly replicas?: Brokers
@@ -30,12 +35,12 @@ export interface PartitionTarget {
   readonly placed?: { readonly brokerId: number; readonly directoryId: string }
 }
 
-/** What a decision about a partition has to know of the cluster. */
+/** The facts about the cluster that a decision about a partition needs. */
 export interface ElectionRules {
   readonly canLead: (brokerId: number) => boolean
   /** The log directory of a replica that is new to the partition. */
   readonly defaultDirectory: (brokerId: number) => string
-  /** `min.insync.replicas` of the topic, but no more than its number of replicas. */
+  /** The topic's `min.insync.replicas`, but no more than its number of replicas. */
   readonly minIsr: number
   /** Whether the cluster tracks eligible leader replicas (ELR, KIP-966). */
   readonly hasElr: boolean
@@ -101,7 +106,12 @@ export function changePartition(
 
 type Assignment = Pick<PartitionState, 'addingReplicas' | 'isr' | 'removingReplicas' | 'replicas'>
 
-/** Kafka: controller/PartitionReassignmentReplicas.java, maybeCompleteReassignment */
+/**
+ * Finishes a reassignment whose replicas are all in sync, and returns any other assignment
+ * unchanged.
+ *
+ * Kafka: controller/PartitionReassignmentReplicas.java, maybeCompleteReassignment
+ */
 function completeReassignment(assignment: Assignment): Assignment {
   if (!isReassigning(assignment)) return assignment
   const isr = without(assignment.isr, assignment.removingReplicas)
@@ -115,7 +125,10 @@ export function isReassigning({ addingReplicas, removingReplicas }: Assignment):
   return addingReplicas.length + removingReplicas.length > 0
 }
 
-/** The high watermark stands still below the minimum ISR, so a replica that leaves the ISR then has every acknowledged record. */
+/**
+ * Returns the ELR that goes with a new ISR. The high watermark does not advance while the ISR is
+ * below its minimum, so a replica that leaves the ISR then has every acknowledged record.
+ */
 function eligibleReplicas(
   before: PartitionState,
   isr: Brokers,
@@ -155,7 +168,7 @@ export function without(all: Brokers, unwanted: Brokers): Brokers {
   return all.filter((id) => !unwanted.includes(id))
 }
 
-/** A record has null in the place of a list that stays. */
+/** Returns a list for a PartitionChangeRecord, in which null stands for an unchanged list. */
 function ifChanged<Item>(next: readonly Item[], before: readonly Item[]): readonly Item[] | null {
   return next.length === before.length && next.every((item, i) => item === before[i]) ? null : next
 }

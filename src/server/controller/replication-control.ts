@@ -70,7 +70,10 @@ export class ReplicationControl {
     return broker !== undefined && !broker.fenced && !broker.inControlledShutdown
   }
 
-  /** The log directory in which a broker gets a new replica. One that has several chooses for itself. */
+  /**
+   * The log directory in which a broker gets a new replica. It is unassigned for a broker with
+   * several directories, which chooses for itself.
+   */
   defaultDirectory(brokerId: number): string {
     const [only = UNASSIGNED_DIRECTORY, ...others] =
       this.#state.brokers.get(brokerId)?.logDirs ?? []
@@ -79,7 +82,7 @@ export class ReplicationControl {
 
   /**
    * Takes a broker out of every ISR, and elects new leaders for the partitions that it led.
-   * @param options.hasCrashed it also stops being an eligible leader replica
+   * @param options.hasCrashed whether the broker also stops being an eligible leader replica
    * @param options.directories limits this to its replicas in these log directories
    */
   removeBroker(
@@ -112,7 +115,7 @@ export class ReplicationControl {
       .flatMap((each) => this.#change(each, { election: this.#electionFor(each) }, canLead))
   }
 
-  /** The ElectLeaders request for one partition. */
+  /** Handles the ElectLeaders request for one partition. */
   elect(partition: Located, election: Exclude<Election, 'online'>): ApiError {
     const { leader, replicas } = partition.state
     if (election === 'preferred' ? leader === replicas[0] : leader !== NO_LEADER) {
@@ -131,7 +134,9 @@ export class ReplicationControl {
     this.#log.write(this.#change(partition, {}, (id) => id === brokerId))
   }
 
-  /** The AlterPartition request for one partition: its leader asks for another ISR. */
+  /**
+   * Handles the AlterPartition request for one partition, in which its leader asks for another ISR.
+   */
   alterIsr(brokerId: number, topicId: string, request: IsrRequest): IsrResponse {
     const { partitionIndex, newIsrWithEpochs, leaderRecoveryState } = request
     const refused = (error: ErrorName): IsrResponse => ({
@@ -199,7 +204,9 @@ export class ReplicationControl {
     return NO_ERROR
   }
 
-  /** Kafka: controller/PartitionReassignmentRevert.java */
+  /**
+   * Reverts a reassignment that is under way. Kafka: controller/PartitionReassignmentRevert.java
+   */
   cancelReassignment(partition: Located): ApiError {
     const { state, topic, index } = partition
     if (!isReassigning(state)) {
@@ -218,7 +225,7 @@ export class ReplicationControl {
     return NO_ERROR
   }
 
-  /** The AssignReplicasToDirs request for one partition. */
+  /** Handles the AssignReplicasToDirs request for one partition. */
   assignDirectory(partition: Located, brokerId: number, directoryId: string): ErrorName {
     if (!partition.state.replicas.includes(brokerId)) return 'NOT_LEADER_OR_FOLLOWER'
     this.#log.write(this.#change(partition, { placed: { brokerId, directoryId } }))
@@ -228,6 +235,7 @@ export class ReplicationControl {
     return 'NONE'
   }
 
+  /** Whether the cluster tracks eligible leader replicas (ELR, KIP-966). */
   get hasElr(): boolean {
     return this.#state.features.has(ELR_FEATURE)
   }

@@ -5,11 +5,14 @@ import { hasPageHeaders, requestedHost } from '../security/web-pages.ts'
 import type { BrokerCalls, RegistrySetup } from './calls.ts'
 import { RegistryError } from './errors.ts'
 
-/** Applies the broker's users and ACLs to HTTP requests. */
+/** Applies the broker's users and ACLs to the HTTP requests of the schema registry. */
 export class Access {
   readonly #broker: BrokerCalls
   readonly #setup: RegistrySetup
-  /** As at the broker, a login lasts as long as its connection. */
+  /**
+   * The Basic token with which each socket has logged in. As at the broker, a login lasts as long
+   * as its connection.
+   */
   readonly #logins = new WeakMap<object, string>()
 
   constructor(broker: BrokerCalls, setup: RegistrySetup) {
@@ -17,6 +20,11 @@ export class Access {
     this.#setup = setup
   }
 
+  /**
+   * Authenticates a request, and returns its user. If the broker has no users, that is ANONYMOUS,
+   * but requests from web pages are refused, and on a loopback listener also requests for a foreign
+   * host name.
+   */
   async userOf(request: IncomingMessage): Promise<string> {
     const { hasUsers, host, advertisedHost } = this.#setup
     if (!hasUsers) {
@@ -59,7 +67,10 @@ export class Access {
   }
 }
 
-/** A client that has left has no address. It is not served, because an ACL might deny that address. */
+/**
+ * Returns the client's address. A client that has disconnected has none, and is refused, because an
+ * ACL might deny its address.
+ */
 function addressOf({ socket }: IncomingMessage): string {
   if (socket.remoteAddress === undefined)
     throw new RegistryError('forbidden', 'the connection is closed')

@@ -1,3 +1,4 @@
+/** Checks and reads the JSON bodies of the schema registry's HTTP requests. */
 import type { IncomingMessage } from 'node:http'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import type { Setting } from '../../internal-topics/schemas/records.ts'
@@ -5,10 +6,16 @@ import { isRecord } from '../../schema-types/is-record.ts'
 import { RegistryError } from './errors.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
-/** A web page can send none of these to another site, so a login that a browser remembers is of no use to it. */
+/**
+ * The accepted content types. A web page can send none of them to another site, so it cannot
+ * exploit a login that the browser remembers.
+ */
 const MEDIA_TYPE = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json) *(;|$)/i
 
-/** The most bytes that the body of a request can have. Refuses one that its headers rule out. */
+/**
+ * Returns the most bytes that a request's body can have, according to its headers.
+ * @throws RegistryError if the content type is not accepted, or the body is too large
+ */
 export function announcedBytes({ headers }: IncomingMessage): number {
   if (
     !MEDIA_TYPE.test(

@@ -1,4 +1,7 @@
-/** What the broker's thread and the registry's ask of each other. */
+/**
+ * The schema registry runs in a worker thread of the broker. This file defines the calls that each
+ * of the two threads serves for the other, and sends them over a message port.
+ */
 import type { TlsOptions } from 'node:tls'
 import type { MessagePort } from 'node:worker_threads'
 import { messageOf } from '../../base/platform/system-errors.ts'
@@ -7,33 +10,47 @@ import type { CompatibilityLevel } from './options.ts'
 
 /** How far the registry has read `_schemas`. */
 export interface TopicPosition {
-  /** It changes when the records that were read may be gone. */
+  /**
+   * An opaque token for the log that was read. It changes when the records that were read may be
+   * gone, and reading then starts over.
+   */
   readonly history: string
   readonly offset: bigint
 }
 
-/** The committed records after a position, or from the start if the history is another. */
+/**
+ * The committed batches after a position, or from the start of the log if that position's `history`
+ * is out of date.
+ */
 export interface CommittedBatches {
   readonly position: TopicPosition
-  /** They are not checked or decompressed yet. */
+  /** The raw batches, which are not checked or decompressed yet. */
   readonly batches: readonly Uint8Array[]
   readonly isLast: boolean
-  /** Why records are missing. */
+  /** The reason why records are missing, if any are. */
   readonly damage?: string | undefined
 }
 
+/** The calls that the broker's thread serves for the registry. */
 export interface BrokerCalls {
-  /** Resolves to a sentence while the topic cannot be read. */
+  /**
+   * Reads the next batches of `_schemas`. Resolves to a sentence with the reason while the topic
+   * cannot be read.
+   */
   read(from: TopicPosition): Promise<CommittedBatches | string>
   /** Resolves when the topic exists, and all records in it are committed. */
   prepareWrite(): Promise<void>
-  /** Resolves when the records are committed, or to a sentence if one is too large. */
+  /**
+   * Appends records to `_schemas`. Resolves to undefined when they are committed, or to an error
+   * message if one is too large.
+   */
   append(records: readonly SchemasRecord[]): Promise<string | undefined>
   logIn(user: string, password: string, address: string): Promise<boolean>
   may(operation: 'read' | 'write', user: string, address: string): Promise<boolean>
   warn(text: string): Promise<void>
 }
 
+/** The calls that the registry's thread serves for the broker. */
 export interface RegistryCalls {
   /** Resolves to the bound port. */
   listen(): Promise<number>
@@ -50,7 +67,10 @@ export interface RegistrySetup {
   readonly maxConnections: number
   readonly readOnly: boolean
   readonly compatibility: CompatibilityLevel
-  /** It takes the place of the broker's log. */
+  /**
+   * Schemas that were read beforehand, which the registry serves instead of reading the broker's
+   * log.
+   */
   readonly snapshot: SchemasSnapshot | undefined
 }
 

@@ -1,3 +1,7 @@
+/**
+ * Parses and validates the schema in a request to the registry, which is called the candidate, and
+ * finds the registered version that has the same schema.
+ */
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/platform/timers.ts'
@@ -24,7 +28,7 @@ import { hasMetadata, metadataIn } from './metadata.ts'
 import { refuseUnsupported, settingOf } from './settings.ts'
 import type { Store } from './store.ts'
 
-/** The schema of a request. */
+/** The schema of a request, parsed and with its references resolved to version numbers. */
 export interface Candidate extends RegisteredSchema {
   readonly subject: string
   readonly schemaType: string
@@ -36,7 +40,10 @@ export interface Candidate extends RegisteredSchema {
   readonly parsed: ParsedSchema
 }
 
-/** Throws InvalidInputError for a schema that cannot be parsed. */
+/**
+ * Builds the candidate from the body of a request.
+ * @throws InvalidInputError for a schema that cannot be parsed
+ */
 export async function candidateOf(
   store: Store,
   subject: string,
@@ -66,7 +73,7 @@ export async function candidateOf(
         : undefined
     return { name, subject: other, version: latest?.version ?? version }
   })
-  // A byte order mark comes along when a file is sent as it was saved.
+  // Trimming also removes a byte order mark, which comes along when a file is sent as it was saved.
   const registered = { subject, schemaType: type || 'AVRO', references, schema: schema.trim() }
   const parsed = await parseRegistered(store, registered)
   return {
@@ -78,7 +85,12 @@ export async function candidateOf(
   }
 }
 
-/** Throws InvalidInputError for what a new version may not have. An imported one may be old, and may refer to deleted versions. */
+/**
+ * Checks the rules for a new version: its references must not be deleted, and its schema must be
+ * valid. An imported version may be old, so it is not validated and may refer to softly deleted
+ * versions.
+ * @throws InvalidInputError
+ */
 export async function validateCandidate(
   store: Store,
   { subject, schemaType, references, parsed }: Candidate,
@@ -123,7 +135,10 @@ export function typeOf({ schemaType }: RegisteredSchema): string {
   return schemaType ?? 'AVRO'
 }
 
-/** The version that a request means. Serializers send no metadata, and then any will do. */
+/**
+ * Finds the version that has the candidate's schema and metadata. Serializers send no metadata, and
+ * then a version with any metadata matches.
+ */
 export async function findRequested(
   store: Store,
   candidate: Candidate,
@@ -138,8 +153,9 @@ export async function findRequested(
 }
 
 /**
- * The newest version with the same schema and references. Another registry may have printed it
- * differently. If the versions have several spellings of it, the request's own comes first.
+ * Finds the newest version with the same schema and references. Another registry may have printed
+ * the schema differently. If the versions have several spellings of it, the candidate's own
+ * spelling wins.
  */
 export async function findSame(
   store: Store,
@@ -155,7 +171,8 @@ export async function findSame(
   const own = digestsOf(candidate.parsed, false, candidate.isNormalized)
   let respelled: StoredSchema | undefined
   for (const each of ofType) {
-    // Java's generated classes have their Avro schema with the referenced types written out.
+    // Java's generated classes send their Avro schema with the referenced types written out, and
+    // without references.
     const isResolved = !hasSameReferences(each)
     if (isResolved && candidate.references.length > 0) continue
     const other = await storedDigests(store, each, isResolved, candidate.isNormalized)
@@ -167,7 +184,10 @@ export async function findSame(
 
 type Digests = Readonly<Record<'identity' | 'text', string>>
 
-/** Without these, each registration would parse all versions of its subject. */
+/**
+ * A cache of the digests of stored versions. Without it, each registration would parse all versions
+ * of its subject.
+ */
 const digests = new WeakMap<StoredSchema, Map<string, Digests>>()
 
 async function storedDigests(

@@ -1,3 +1,7 @@
+/**
+ * Checks a new schema against the earlier versions of its subject, at the subject's compatibility
+ * level.
+ */
 import { InvalidInputError } from '../../base/errors.ts'
 import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { Comparison } from '../../schema-types/comparison.ts'
@@ -9,12 +13,15 @@ import type { Store } from './store.ts'
 
 export interface Verdict {
   readonly level: string
-  /** Why the schema is incompatible; empty if it is compatible. */
+  /** The reasons why the schema is incompatible; empty if it is compatible. */
   readonly messages: readonly string[]
   readonly warnings: ReadonlySet<string>
 }
 
-/** Compares a schema at its subject's level with the last of these versions, or with all of them, up to the first that it fails. */
+/**
+ * Compares a schema with the last of these versions or, at a transitive level, with all of them,
+ * newest first. It stops at the first incompatible version.
+ */
 export async function judge(
   store: Store,
   candidate: Candidate,
@@ -53,7 +60,8 @@ export async function judge(
     const messages = await against(stored)
     if (messages.length > 0) return { level, messages: messages.map(shortened), warnings }
   }
-  // Damage may hide a version or a stricter level.
+  // If `_schemas` is damaged, the schema does not pass, because the damage may hide a version or a
+  // stricter level.
   return {
     level,
     warnings,

@@ -1,3 +1,8 @@
+/**
+ * Decides the deletions of the schema registry. Each function returns a response together with the
+ * changes to write to `_schemas`. As in Confluent's registry, a soft deletion hides a version and
+ * keeps its id valid, and only a softly deleted version can be deleted permanently.
+ */
 import type { SchemasChange, StoredSchema } from '../../internal-topics/schemas/records.ts'
 import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
 import { RegistryError } from './errors.ts'
@@ -79,13 +84,20 @@ function ensureDeletable(
   }
 }
 
+/**
+ * Returns the record that softly deletes a subject up to the last of these versions. `reset` marks
+ * a deletion by `deleteAll`.
+ */
 function softDeletion(versions: readonly StoredSchema[], reset?: true): SchemasChange[] {
   return versions
     .slice(-1)
     .map(({ subject, version }) => ({ type: 'DELETE_SUBJECT', subject, version, reset }))
 }
 
-/** A subject's config and mode go with its last version. */
+/**
+ * Returns the changes that delete versions permanently. A subject's config and mode are deleted
+ * with its last version.
+ */
 function removal(
   { state }: Store,
   subject: string,
@@ -93,7 +105,8 @@ function removal(
 ): SchemasChange[] {
   const isLast = versions.length === state.versionsOf(subject, true).length
   const settings = SETTINGS.filter((type) => isLast && state.settings[type].has(subject))
-  // Compaction would remove every trace of the highest id, and the next start would give it to another schema.
+  // A NOOP record preserves the highest id. Otherwise compaction would remove every trace of it,
+  // and the next start would give it to another schema.
   const hasHighest = versions.some(({ id }) => id === state.highestIds.get(contextOf(subject)))
   return [
     ...(hasHighest

@@ -20,20 +20,28 @@ const TIMEOUTS = {
   keepAliveTimeout: IDLE_MS,
   connectionsCheckingInterval: 1000,
 }
-/** While the requests and responses under way hold this much, further large ones are refused. */
+/**
+ * While the requests and responses under way use this much memory, further ones above `LARGE_BYTES`
+ * are refused.
+ */
 const MAX_HELD_BYTES = 64 * 1024 * 1024
 const LARGE_BYTES = 16 * 1024
-/** Those of clients that have left count too, until their work is done. */
+/**
+ * The most requests under way. Requests of clients that have disconnected count too, until their
+ * work is done.
+ */
 const MAX_REQUESTS = 4096
 /** How many requests a connection may send without waiting for their responses. */
 const MAX_PIPELINED = 16
 
-/** The registry's HTTP server. It ends with its thread. */
+/** The schema registry's HTTP server. It has no `close`, because it ends with its worker thread. */
 export class RegistryEndpoint {
   readonly #store: Store
   readonly #access: Access
   readonly #pipelines = new WeakMap<Socket, { count: number; last: Promise<void> }>()
-  /** They take turns, because a parsed schema is many times as large as its text. */
+  /**
+   * Large requests run one at a time, because a parsed schema is many times as large as its text.
+   */
   readonly #largeRequests = new SerialQueue()
   #requests = 0
   #heldBytes = 0
@@ -101,7 +109,8 @@ export class RegistryEndpoint {
     const isPlain = accept.includes('application/json') && !accept.includes(MEDIA_TYPE)
     response.setHeader('content-type', isPlain ? 'application/json' : MEDIA_TYPE)
     response.setHeader('x-content-type-options', 'nosniff').end(text)
-    // Many clients read the response only after they have sent their whole body.
+    // The rest of the body is discarded, because many clients read the response only after they
+    // have sent all of it.
     request.resume()
     await closed
     this.#heldBytes -= held

@@ -1,3 +1,8 @@
+/**
+ * The error responses of the schema registry, whose codes and phrases are those of Confluent's
+ * registry.
+ */
+
 /** Confluent's error codes. The first three digits are the HTTP status. */
 export const CODES = {
   badRequest: 400,
@@ -30,8 +35,9 @@ export const CODES = {
 } as const
 
 /**
- * Clients match Confluent's phrases. One that names a subject or a version is given with the error. Clients compare the whole
- * message of an error with the status 404, so that is only Confluent's phrase.
+ * The phrases of Confluent's registry with which messages begin, because clients match them. A
+ * phrase that names a subject or a version is passed to the constructor instead. Clients compare
+ * the whole message of an error with the status 404, so such a message is only Confluent's phrase.
  */
 const PHRASES: Partial<Record<keyof typeof CODES, string>> = {
   unauthenticated: 'Unauthorized',
@@ -43,13 +49,16 @@ const PHRASES: Partial<Record<keyof typeof CODES, string>> = {
   referenced: 'One or more references exist to the schema',
 }
 
-/** A message may quote a part of a schema, which can be large. */
+/**
+ * The length to which messages are shortened. A message may quote a part of a schema, which can be
+ * large.
+ */
 const MAX_MESSAGE_CHARS = 2000
 
 /** Ends a request with an error response. */
 export class RegistryError extends Error {
   readonly code: number
-  /** An explanation that must stay out of the message. */
+  /** An explanation that is sent in a field of its own, because clients compare the message. */
   detail: string | undefined
 
   constructor(name: keyof typeof CODES, reason: string, phrase = PHRASES[name]) {

@@ -1,4 +1,8 @@
-/** Finds versions by their subject, id or GUID, and says why there is none. */
+/**
+ * Finds the versions in the schema registry by their subject, id or GUID, and throws Confluent's
+ * error if there is none. A context is a namespace of subjects and ids, written as a prefix such as
+ * `:.name:`.
+ */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import type { StoredSchema } from '../../internal-topics/schemas/records.ts'
@@ -12,9 +16,13 @@ import { RegistryError, shortened } from './errors.ts'
 import { hasContent } from './settings.ts'
 import type { Store } from './store.ts'
 
+/** The version number that stands for `latest`. */
 export const LATEST = -1
 
-/** After damage it is unknown whether something is absent. */
+/**
+ * Returns the error for something that was not found. If `_schemas` is damaged, it is unknown
+ * whether the thing exists, so the error is a server error and not a 404.
+ */
 export function notFound(
   { damage }: Store,
   code: 'noSchema' | 'noSubject' | 'noVersion',
@@ -48,7 +56,8 @@ export function versionOf(
   version: number,
   withDeleted: boolean,
 ): StoredSchema {
-  // An id that is served needs the versions that it refers to, although a reset or a backup has them as deleted.
+  // A schema that is served needs the versions that it refers to. They are therefore returned even
+  // if a test's reset has deleted them, or a backup that is served read-only has them as deleted.
   const stored = store.state.findVersion(subject, version)
   const isKept =
     stored &&
@@ -57,13 +66,17 @@ export function versionOf(
   return among(store, versionsOf(store, subject, withDeleted), subject, version)
 }
 
-/** What the default context lacks is looked for in the others, as in Confluent's registry. */
+/**
+ * Runs `lookUp` for a subject. If that fails in the default context, the other contexts are tried,
+ * as in Confluent's registry.
+ */
 export async function searchContexts(
   { state, damage }: Store,
   subject: string,
   lookUp: (subject: string) => Promise<StoredSchema> | StoredSchema,
 ): Promise<StoredSchema> {
-  // Another context's schema must not stand in for one that is lost.
+  // After damage no other context is searched, because its schema must not stand in for one that is
+  // lost.
   if (contextOf(subject) !== '' || damage !== undefined) return lookUp(subject)
   let failure: unknown
   for (const context of new Set(['', ...[...state.contexts].sort()])) {
@@ -97,7 +110,8 @@ export function among(
 
 export function versionWithId(store: Store, id: string, subject: string): StoredSchema {
   const versions = /^\d+$/.test(id) ? served(store, store.state.withId(Number(id))) : []
-  // Another context's schema must not stand in for one that is lost.
+  // After damage the subject's context is named explicitly, because another context's schema must
+  // not stand in for one that is lost.
   const asked =
     store.damage === undefined
       ? subject
@@ -146,7 +160,10 @@ export function hasKnownGuid({ md5, ruleSet }: StoredSchema): boolean {
   return typeof md5 === 'string' || !hasContent(ruleSet)
 }
 
-/** A backup's records may have been written with a schema that was deleted permanently. */
+/**
+ * Filters out the versions that were deleted permanently. A read-only registry serves those too,
+ * because a backup's records may have been written with them.
+ */
 function served({ state, setup }: Store, versions: StoredSchema[]): StoredSchema[] {
   return setup.readOnly ? versions : versions.filter(state.isPresent)
 }

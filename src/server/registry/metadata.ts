@@ -1,4 +1,7 @@
-/** Confluent's rules for the metadata of requests and of new versions. */
+/**
+ * The rules of Confluent's schema registry for the `metadata` of a schema (its properties, tags and
+ * sensitive names), in requests and in new versions.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type Metadata, metadataOf } from '../../internal-topics/schemas/metadata.ts'
 import type { Setting, StoredSchema } from '../../internal-topics/schemas/records.ts'
@@ -8,7 +11,10 @@ import { hasContent } from './settings.ts'
 /** The registry sets this property to the number of the version that has it. */
 const VERSION = 'confluent:version'
 
-/** Undefined if the body has no metadata, and empty if it asks for none. */
+/**
+ * Returns the metadata of a request's body: undefined if the body has no such member, and an empty
+ * object if the member has no content.
+ */
 export function metadataIn({ metadata: given }: Setting): Metadata | undefined {
   const metadata = metadataOf(given)
   if (metadata === undefined && hasContent(given))
@@ -26,7 +32,10 @@ export function numbered(given: unknown, version: number): Metadata | undefined 
   return { ...metadata, properties: { ...metadata.properties, [VERSION]: String(version) } }
 }
 
-/** Whether a version has this metadata, in which the version's own number may be left out. */
+/**
+ * Whether a version has this metadata. The property with the version's own number may be absent on
+ * either side.
+ */
 export function hasMetadata(stored: StoredSchema, wanted: Metadata | undefined): boolean {
   const [own, other] = [metadataOf(stored.metadata), wanted].map((each) => ({
     ...each,
