@@ -1,3 +1,8 @@
+/**
+ * Guards an append against the rules of Confluent's data contracts, which Confluent's serializers
+ * run and kafkats does not. A value that a rule would have encrypted or masked is refused, so that
+ * it does not reach the log in clear text.
+ */
 import { InvalidInputError } from '../../base/errors.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
 import { listed, quoted } from '../input/record.ts'
@@ -8,16 +13,21 @@ import { taggedInJson } from './tagged/json-schema.ts'
 import { taggedInProtobuf } from './tagged/protobuf.ts'
 import { type FindTagged, tagTest, withReferences } from './tagged/tags.ts'
 
-/** A rule of Confluent's data contracts. Its serializers run these, and kafkats does not. */
+/** One rule of a schema's `ruleSet`, as the registry returns it. */
 type Rule = Readonly<Record<string, unknown>>
 
-/** Takes an encoded key or value without its id. Throws Mismatch if a rule would have encrypted or changed any of it. */
+/**
+ * Checks an encoded key or value, given without its schema id. Throws Mismatch if a rule would have
+ * encrypted or changed any of it.
+ */
 export type RuleCheck = (bytes: Buffer) => void
 
 /**
- * A check for each rule that encrypts or changes fields, as one that masks them does. Other rules leave the bytes as they are, and get a note.
+ * Returns a check for each rule that encrypts or transforms data, such as one that masks fields.
+ * Other rules leave the bytes as they are, and are only reported to `onNote`.
  *
- * @param isEncrypted the user says that the fields are encrypted or changed already
+ * @param isEncrypted Whether the user has said that the fields are encrypted or transformed already
+ * (`--already-encrypted`).
  */
 export async function ruleChecksOf(
   version: SchemaWithId,
@@ -61,7 +71,7 @@ async function fieldCheck(rule: Rule, { schema, metadata }: SchemaWithId): Promi
   const find = await taggedIn(schema, tagTest(tagsOf(rule), metadata)).catch(
     (error: unknown): FindTagged => {
       if (!(error instanceof InvalidInputError)) throw error
-      // The tags of a schema that only a library can parse are unknown, so all values are refused.
+      // If our parser cannot read the schema, its tags are unknown, so every value is refused.
       return () => []
     },
   )
@@ -93,7 +103,11 @@ function typeOf(rule: Rule): string {
   return String(rule['type']).toUpperCase()
 }
 
-/** A registry's default rules reach schemas without their tags too. A rule without tags takes all fields. */
+/**
+ * Whether a rule may apply to a field of this schema, judged by searching the schema's text for the
+ * rule's tags. A registry attaches its default rules even to schemas that lack their tags. A rule
+ * without tags applies to all fields.
+ */
 function maySelectFields(rule: Rule, { schema, metadata }: SchemaWithId): boolean {
   const tags = tagsOf(rule)
   if (tags.length === 0) return true

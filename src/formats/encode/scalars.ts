@@ -6,7 +6,10 @@ import type { GivenValue } from './given-value.ts'
 import type { JsonNodes } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
 
-/** Reads the values that Avro and Protobuf both have, apart from numbers and times. All functions throw Mismatch. */
+/**
+ * Reads booleans, strings, bytes and enum symbols from JSON, for the serializers of both Avro and
+ * Protobuf. All functions throw Mismatch for a node that does not fit.
+ */
 
 export function booleanOf(json: JsonNodes, node: number): boolean {
   if (json.kindOf(node) !== 'boolean') throw json.mismatch(node, 'is not a boolean')
@@ -21,19 +24,20 @@ export function stringOf(json: JsonNodes, node: number): string {
   return text
 }
 
-/** How a format's own JSON writes bytes in a string. */
+/** The notation in which a format's own JSON (`--native-json`) writes bytes as a string. */
 export interface NativeBytes {
   readonly name: string
-  /** Undefined for a text that is not in this notation. */
+  /** Decodes a text, or returns undefined if it is not in this notation. */
   readonly decode: (text: string) => Buffer | undefined
-  /** Whether a text suggests this notation, and would give other bytes in it. */
+  /** Whether a text looks like this notation, and would give other bytes in it than as UTF-8. */
   readonly isLikely: (text: string) => boolean
 }
 
 function bytesOfText(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
   const { json, notation, author } = given
   const text = stringOf(json, node)
-  // The text format of COPY doubles the backslash.
+  // PostgreSQL's hex format begins with `\x`, and the text format of its COPY doubles the
+  // backslash.
   const digits = /^\\\\?x(.*)/s.exec(text)?.[1]
   if (digits !== undefined) {
     const isHex = digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)
@@ -58,6 +62,10 @@ export function nativeBytesOf(json: JsonNodes, node: number, native: NativeBytes
   return bytes
 }
 
+/**
+ * Reads bytes from `{"base64":"…"}` or from a string. A string is UTF-8 text, unless `--bytea` or
+ * `--native-json` gives it another notation.
+ */
 export function bytesOf(given: GivenValue, node: number, native: NativeBytes): Uint8Array {
   const { json } = given
   if (json.kindOf(node) === 'string') return bytesOfText(given, node, native)
@@ -70,7 +78,7 @@ export function bytesOf(given: GivenValue, node: number, native: NativeBytes): U
   throw json.mismatch(node, 'is not bytes', 'give a string or {"base64":"…"}')
 }
 
-/** The number of an enum's symbol. */
+/** Returns the number of the enum symbol that a node names. */
 export function symbolOf(json: JsonNodes, node: number, all: ReadonlyMap<string, number>): number {
   const number = json.kindOf(node) === 'string' ? all.get(json.textOf(node)) : undefined
   if (number !== undefined) return number

@@ -2,10 +2,16 @@ import type { Schema } from '../../schema-types/schema.ts'
 import { schemaTypeOf } from '../decode/schema-type.ts'
 import { schemasIn } from '../decode/schemas.ts'
 
-/** Projects often have copies of these files, but serializers register none of them. */
+/**
+ * The paths of Protobuf's well-known imports. Projects often have copies of these files, but
+ * Confluent's serializers register none of them.
+ */
 const WELL_KNOWN = /^(?:google\/(?:protobuf|type)|confluent)\//
 
-/** Reads a schema, whose type the extension of its file tells, or else its text. */
+/**
+ * Reads a schema file with the files that it imports, in the form in which a serializer would
+ * register it. The schema's type is taken from the file's extension, or else from its text.
+ */
 export async function readSchemaFile(
   path: string,
   onNote: (text: string) => void,

@@ -1,3 +1,7 @@
+/**
+ * The interface that the serializers of Avro, Protobuf and JSON Schema implement. An append with a
+ * schema uses it to encode keys and values.
+ */
 import { listed } from '../input/record.ts'
 import type { RowBuffer } from '../input/row-buffer.ts'
 import type { GivenValue } from './given-value.ts'
@@ -5,29 +9,32 @@ import { Mismatch } from './mismatch.ts'
 import type { TimestampKind } from './times.ts'
 
 /**
- * What a text can be read as. A `word` is a string whose outer blanks mean nothing, such as a symbol of an enum. `nested`
- * is an object or a list.
+ * A kind of value as which untyped text, such as a CSV cell, can be read. A `word` is a string
+ * whose surrounding blanks mean nothing, such as an enum's symbol. `nested` is an object or a list.
  */
 export type TextKind =
   | ('null' | 'boolean' | 'integer' | 'decimal' | 'float' | 'string' | 'word' | 'bytes' | 'nested')
   | ('date' | 'time' | TimestampKind)
 
-/** What the cells of a table need to know of a field. */
+/** The facts about a schema's field that are needed to convert a table's cells for it. */
 export interface FieldType {
-  /** A union has several, and a field that takes anything has none. */
+  /**
+   * The kinds that the field accepts. A union has several, and a field that accepts anything has
+   * none.
+   */
   readonly kinds: readonly TextKind[]
   readonly isOptional: boolean
 }
 
-/** Writes keys or values by one schema. */
+/** Encodes keys or values with one schema. */
 export interface Serializer {
   readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
   readonly kinds: readonly TextKind[]
-  /** Empty unless the schema is one of objects. */
+  /** The top-level fields, by name. Empty unless the schema describes objects. */
   readonly fields: ReadonlyMap<string, FieldType>
-  /** An object may have other fields too. */
+  /** Whether an object may also have members that are not in `fields`. */
   readonly isOpen: boolean
-  /** Writes what follows the id of the schema. Throws Mismatch. */
+  /** Writes the encoded value, which follows the schema id in the wire format. Throws Mismatch. */
   write(given: GivenValue, out: RowBuffer): void
 }
 

@@ -1,3 +1,8 @@
+/**
+ * Prepares whole rows of a table (CSV, Parquet or JSON) for a serializer, when each row becomes a
+ * value. It matches the columns to the schema's fields, drops the columns that the schema need not
+ * hold, and converts text cells to the fields' types.
+ */
 import { nameFinder } from '../../base/text/name-like.ts'
 import type { TableOrigin } from '../input/origin.ts'
 import { RowBuffer } from '../input/row-buffer.ts'
@@ -7,15 +12,15 @@ import { inside, Mismatch } from './mismatch.ts'
 import type { PlainCells } from './plain-cells.ts'
 import type { FieldType, Serializer } from './serializer.ts'
 
-/** The names that pandas gives to an index that has none. */
+/** The column names that pandas gives to an unnamed index. */
 const PANDAS_INDEX = /^(?:Unnamed: 0(?:\.\d+)?|__index_level_0__)$/
 
 interface Column {
   readonly header: string
-  /** Where the buffer has the name of its field. */
+  /** The range of the field's quoted name in `#names`, and so in the buffer of `convert`. */
   readonly nameStart: number
   readonly nameEnd: number
-  /** Undefined if the schema has no such field. */
+  /** The column's field; undefined if the schema has none of that name. */
   readonly field: FieldType | undefined
   readonly takesNull: boolean
   readonly plain: PlainCells | undefined
@@ -23,20 +28,23 @@ interface Column {
 
 interface Member {
   readonly quotedName: Buffer
-  /** Undefined for a column that is left out. */
+  /** The member's column; undefined if that is left out. */
   readonly column: Column | undefined
 }
 
-/** Turns the rows of one table into the objects that a schema expects. */
+/** Converts the rows of one table into the objects that a schema expects. */
 export class TableRows {
-  /** False if the rows are those objects already. */
+  /** Whether {@link convert} is needed. False if the rows are those objects already. */
   readonly changesRows: boolean
   readonly #columns = new Map<string, Column>()
   readonly #onNote: (text: string) => void
   readonly #cells: Cells | undefined
-  /** It holds a brace, and then the names of the fields. */
+  /**
+   * An opening brace followed by the quoted names of the fields. `JsonNodes.assemble` needs a
+   * source that begins with a brace.
+   */
   readonly #names = new RowBuffer(0)
-  /** The members of the last row. The next one seldom has others. */
+  /** The members of the last row, which are cached because the next row seldom has others. */
   #members: readonly Member[] = []
   readonly #parts: number[] = []
 
@@ -55,7 +63,8 @@ export class TableRows {
       if (header === undefined) continue
       const name = fields.has(header) ? header : (findUnnamed?.(header) ?? header)
       const field = fields.get(name)
-      // The record has the column of its key or timestamp, so the value need not.
+      // The column of the key or timestamp is stored in the record itself, so the schema needs no
+      // field for it.
       const isElsewhere = column === layout.key || column === layout.timestamp
       const isIndex = (column === 0 && header === '') || PANDAS_INDEX.test(header)
       const hasNoPlace = field === undefined && !isOpen && fields.size > 0
@@ -88,8 +97,10 @@ export class TableRows {
   }
 
   /**
-   * Replaces a row by its object. Throws Mismatch.
-   * @param buffer is overwritten with the names, the row, and the cells that had to be converted
+   * Makes `row` index the converted object instead of the table's row. Throws Mismatch.
+   *
+   * @param buffer Scratch space, which is overwritten with the names, the row, and the cells that
+   * had to be converted.
    */
   convert(row: JsonNodes, buffer: RowBuffer): void {
     const parts = this.#parts
@@ -131,7 +142,7 @@ export class TableRows {
   }
 
   #membersOf(row: JsonNodes): readonly Member[] {
-    // The reader of CSV writes the same names into each row.
+    // The CSV reader writes the same names into each row.
     if (this.#cells !== undefined && this.#members.length > 0) return this.#members
     if (!row.hasInOrder(ROOT, this.#members)) {
       this.#members = [...row.membersOf(ROOT)].map(([header, node]) => ({
@@ -142,7 +153,10 @@ export class TableRows {
     return this.#members
   }
 
-  /** Undefined for a field that is left out. */
+  /**
+   * Converts a cell to the JSON of its field. Returns undefined for an empty cell of an optional
+   * field, which is left out.
+   */
   #cellJson(row: JsonNodes, node: number, field: FieldType, cells: Cells): string | undefined {
     const { kinds, isOptional } = field
     const text = row.kindOf(node) === 'null' ? undefined : row.textOf(node)
@@ -160,7 +174,10 @@ export class TableRows {
   }
 }
 
-/** How many bytes a cell loses on each side to be the JSON of its field; undefined if it needs more. */
+/**
+ * Returns how many bytes to strip from each end of a cell to get its field's JSON: 1 to drop the
+ * quotes, or 0. Returns undefined if the cell needs a real conversion.
+ */
 function findMargin(row: JsonNodes, node: number, { takesNull, plain }: Column): 0 | 1 | undefined {
   const kind = row.kindOf(node)
   if (kind !== 'string') return kind === 'null' && takesNull ? 0 : undefined

@@ -1,7 +1,11 @@
 import type { GivenValue } from './given-value.ts'
 import { findSmallInteger } from './numbers.ts'
 
-/** Finds times that are written as they were given, but that consumers will probably misread. */
+/**
+ * Detects dates and times that a serializer writes as they were given, but that consumers will
+ * probably misread, such as seconds in a field of milliseconds. Nothing is refused: each finding is
+ * recorded as a guess, which becomes a note to the user (formats/encode/given-value.ts).
+ */
 
 const DATE = '\\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\\d|3[01])'
 const TIME = '(?:[01]\\d|2[0-3]):[0-5]\\d:[0-6]\\d(?:\\.\\d+)?(?:Z|[+-]\\d\\d:\\d\\d)'
@@ -17,11 +21,17 @@ export type TimeFormat = keyof typeof TIME_FORMATS
 
 const EXAMPLES = { date: '2026-01-31', time: '13:05:00Z', 'date-time': '2026-01-31T13:05:00Z' }
 const PER_SECOND = { s: 1, millis: 1e3, micros: 1e6, nanos: 1e9 }
-/** These are the years 1980 to 2100. The usual "never", 9999-12-31, is 1978 in the next unit. */
+/**
+ * The years 1980 to 2100, in seconds since 1970. The range begins there because the usual value for
+ * "never", 9999-12-31, is in 1978 if it is read in the next finer unit.
+ */
 const USUAL_SECONDS = { least: 3.2e8, most: 4.1e9 }
-/** Spreadsheets have these day numbers from 2000 to 2028. From 1970 on they end before 2099-12-31. */
+/**
+ * The day numbers that spreadsheets give to the years 2000 to 2028. As days since 1970 they end
+ * before 2099-12-31.
+ */
 const SPREADSHEET_DAYS = { least: 36_526, most: 47_119 }
-/** This is 9999-12-31. */
+/** 9999-12-31, in days since 1970. */
 const MAX_DAYS = 2_932_896
 const DAY_SECONDS = 86_400
 
@@ -31,7 +41,11 @@ export function lacksFormat(format: TimeFormat): string {
   return `is written as it is, but lacks the format ${format}, so consumers may refuse it; write it like ${EXAMPLES[format]}`
 }
 
-/** @param field each field gets one note */
+/**
+ * Records a guess if a string lacks the RFC 3339 format that its field declares.
+ *
+ * @param field Any value that identifies the field. Each field gets at most one note.
+ */
 export function checkTimeFormat(
   given: GivenValue,
   node: number,
@@ -43,8 +57,9 @@ export function checkTimeFormat(
 }
 
 /**
- * Checks an integer that is stored as a date or time.
- * @param field each field gets one note
+ * Records a guess if an integer that is stored as a date or time seems to be in another unit.
+ *
+ * @param field Any value that identifies the field. Each field gets at most one note.
  */
 export function checkUnit(
   given: GivenValue,

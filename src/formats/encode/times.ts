@@ -3,7 +3,10 @@ import type { JsonNodes } from './json-nodes.ts'
 import { Mismatch } from './mismatch.ts'
 import { rescaled } from './numbers.ts'
 
-/** Reads dates and times that are written as text, without dropping a digit. All functions throw Mismatch. */
+/**
+ * Parses dates and times that are written as text, for the serializers, without dropping a digit.
+ * All functions throw Mismatch for input that does not fit.
+ */
 
 export const DAY_MS = 86_400_000
 /** The decimal places of a second in each unit. */
@@ -14,7 +17,10 @@ export type TimestampKind = keyof typeof UNIT_DIGITS
 const BELOW_MILLISECONDS = /(?::\d\d|T\d{6})[.,]\d{3}(\d{1,99})/i
 const OTHER_ZONE = /[ T]\d[\d:.,]* ?(?:UTC|GMT)?[+-][0:]*[1-9]/i
 
-/** A text such as 20260131 or 202601311200 would pass for a stored number, and give a time that nobody has meant. */
+/**
+ * Refuses a text such as `20260131` or `202601311200`. It would pass for a count since 1970, and
+ * give a time that nobody meant.
+ */
 export function refuseCompactTime(text: string): void {
   if (!/^(?:19|20)\d\d(?:0[1-9]|1[0-2])[0-3]\d(?:[0-2]\d(?:[0-5]\d){1,2})?$/.test(text)) return
   throw new Mismatch(
@@ -23,7 +29,7 @@ export function refuseCompactTime(text: string): void {
   )
 }
 
-/** Days since 1970. */
+/** Reads a date, as days since 1970. */
 export function dateOf(json: JsonNodes, node: number): number {
   const text = json.textOf(node)
   const ms = parseDateTime(text)
@@ -33,7 +39,7 @@ export function dateOf(json: JsonNodes, node: number): number {
   return ms / DAY_MS
 }
 
-/** Units since 1970. A time without a zone is in UTC. */
+/** Reads a timestamp, as a count of `unit` since 1970. A time without a zone is in UTC. */
 export function timestampOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
   const ms = parseDateTime(json.textOf(node))
   if (ms !== undefined) return inUnit(json, node, ms, unit)
@@ -46,14 +52,17 @@ export function localTimestampOf(json: JsonNodes, node: number, unit: TimestampK
   throw json.mismatch(node, 'has a time zone, but the field is a local time')
 }
 
-/** Units since midnight. */
+/** Reads a time of day, as a count of `unit` since midnight. */
 export function timeOfDayOf(json: JsonNodes, node: number, unit: TimestampKind): bigint {
   const ms = parseDateTime(`1970-01-01 ${json.textOf(node)}Z`)
   if (ms !== undefined && ms < DAY_MS) return inUnit(json, node, ms, unit)
   throw json.mismatch(node, 'is not a time of day', 'give one such as 13:05:00')
 }
 
-/** Adds the digits that `parseDateTime` has left out. */
+/**
+ * Converts milliseconds to `unit`, and adds the finer digits of the text, which `parseDateTime`
+ * leaves out.
+ */
 function inUnit(json: JsonNodes, node: number, ms: number, unit: TimestampKind): bigint {
   const finer = BELOW_MILLISECONDS.exec(json.textOf(node))?.[1] ?? ''
   const unscaled = BigInt(ms) * 10n ** BigInt(finer.length) + BigInt(finer)

@@ -1,11 +1,15 @@
 import { quoted } from '../input/record.ts'
 import { Mismatch } from './mismatch.ts'
 
+/** A decimal mark. */
 type Mark = '.' | ','
 
 const NO_SEPARATORS = 'save numbers without thousands separators'
 
-/** Thousands are set apart by the other mark, a blank or an apostrophe. In India the groups before the last one have two digits. */
+/**
+ * The pattern of a number for each decimal mark. Thousands are separated by the other mark, a blank
+ * or an apostrophe. In India the groups before the last one have two digits.
+ */
 const WRITTEN: Readonly<Record<Mark, RegExp>> = {
   '.': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[,\s'’]\d{2,3}){0,99}[,\s'’]\d{3})(?:\.(\d*))?(e[-+]?\d+)?$/i,
   ',': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[.\s'’]\d{3}){1,99})(?:,(\d+))?(e[-+]?\d+)?$/i,
@@ -18,14 +22,22 @@ function jsonWith(mark: Mark, text: string): string | undefined {
   return `${sign === '' || sign === '+' ? '' : '-'}${digits}${fraction && '.'}${fraction}${exponent}`
 }
 
-/** Reads numbers as people write them, such as `1,234.5` or `1.234,5`. The other numbers of a table tell what `1,234` means. */
+/**
+ * Reads the numbers of one table as people write them, such as `1,234.5` or `1.234,5`. An ambiguous
+ * one such as `1,234` is resolved by the decimal mark that the table's other numbers have shown.
+ */
 export class WrittenNumbers {
   readonly #marks = new Set<Mark>()
   readonly #expectsCommas: boolean
-  /** A cell that was read with a decimal point before any other had shown the mark. */
+  /**
+   * An ambiguous cell that was read with a decimal point before any other cell had shown the mark.
+   */
   #assumed: string | undefined
 
-  /** @param expectsCommas the table has semicolons, as spreadsheets save it where decimals have a comma */
+  /**
+   * @param expectsCommas Whether the table is delimited by semicolons, as spreadsheets save it in
+   * locales with a decimal comma.
+   */
   constructor(expectsCommas = false) {
     this.#expectsCommas = expectsCommas
   }
@@ -35,7 +47,11 @@ export class WrittenNumbers {
     return this.#marks.size === 1 && this.#marks.has('.')
   }
 
-  /** Takes the decimal mark from a text that is a number with only one of them. Returns its JSON with a point and with a comma. */
+  /**
+   * Records the decimal mark if the text is a number with only one of the two. Returns the text's
+   * JSON when it is read with a decimal point and with a decimal comma, each undefined if it is
+   * invalid that way.
+   */
   learn(text: string): readonly [string | undefined, string | undefined] {
     const withPoint = jsonWith('.', text)
     const withComma = jsonWith(',', text)
@@ -44,7 +60,10 @@ export class WrittenNumbers {
     return [withPoint, withComma]
   }
 
-  /** The number as JSON; undefined for any other text. Throws Mismatch if it is ambiguous. */
+  /**
+   * Returns the number as JSON, or undefined for any other text. Throws Mismatch if it is
+   * ambiguous.
+   */
   jsonOf(text: string, isInteger: boolean): string | undefined {
     if (/^[1-9]\d*$/.test(text)) return text
     const [withPoint, withComma] = this.learn(text)
@@ -58,7 +77,8 @@ export class WrittenNumbers {
     if (withPoint === undefined || withComma === undefined || withPoint === withComma)
       return withPoint ?? withComma
     const shown = marks.size !== 1 ? undefined : marks.has('.') ? withPoint : withComma
-    // Few write an integer with three decimal places, whatever the other columns have.
+    // An integer is seldom written with three decimal places, so that reading stays ambiguous
+    // whatever the other columns show.
     if (shown !== undefined && !(isInteger && shown.includes('.'))) return shown
     if (marks.size === 0 && !this.#expectsCommas && !isInteger && text.includes('.')) {
       this.#assumed = text

@@ -1,3 +1,8 @@
+/**
+ * The encoders of Avro's `bytes` and `fixed`, and of their logical types: decimal, big-decimal,
+ * uuid and duration. `to.conversions` counts the values that `read` would print differently than
+ * they were given, by which a union chooses its branch.
+ */
 import { uuidText } from '../../../base/bytes/uuid.ts'
 import { decodeVarint } from '../../../base/bytes/varint.ts'
 import { InvalidInputError } from '../../../base/errors.ts'
@@ -26,6 +31,7 @@ import type { AvroEncoder, AvroWriter } from './writer.ts'
 
 const UUID = /^[\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12}$/i
 
+/** Bytes as Avro's JSON encoding writes them, with one code point from 0 to 255 for each byte. */
 const CODE_POINTS: NativeBytes = {
   name: "a character for each byte, as in Avro's JSON encoding",
   decode: (text) => (/[\u0100-\uffff]/.test(text) ? undefined : Buffer.from(text, 'latin1')),
@@ -36,7 +42,7 @@ interface Contents extends Pick<AvroEncoder, 'takes' | 'kinds'> {
   readonly bytesOf: (node: number, to: AvroWriter) => Uint8Array
 }
 
-/** `bytes` or `fixed`, with the logical types that they can have. */
+/** Returns the encoder of a `bytes` or `fixed` type, with its logical type if it has one. */
 export function binaryType(name: string, object: AvroObject): AvroEncoder {
   const size = object.type === 'fixed' ? object.size : undefined
   const { takes, kinds, bytesOf } = contentsOf(object, size)
@@ -88,7 +94,10 @@ function contentsOf(object: AvroObject, size: number | undefined): Contents {
   }
 }
 
-/** Avro's JSON encoding ignores logical types. Undefined for any other notation. */
+/**
+ * Returns the raw bytes of a string in Avro's JSON encoding, which ignores logical types. Returns
+ * undefined unless `--native-json` is given.
+ */
 function findNativeBytes(node: number, { given, json }: AvroWriter): Buffer | undefined {
   const isNative = given.notation.isNative && json.kindOf(node) === 'string'
   return isNative ? nativeBytesOf(json, node, CODE_POINTS) : undefined
@@ -105,7 +114,7 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
   if (!Number.isInteger(scale))
     throw new InvalidInputError(`the scale ${scale} of a decimal is not an integer`)
   checkScale(scale)
-  // Any unscaled value below this fits the precision and the size.
+  // Any unscaled value below this limit fits both the precision and the size.
   const limit = Math.min(10 ** Math.floor(precision), 2 ** (8 * (size ?? Infinity) - 1)) - 1
   return (node, to) => {
     const { json } = to
@@ -129,7 +138,8 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
       throw json.mismatch(node, `is too large for ${8 * size} bits`)
     const isConverted = decimal.scale !== scale || !isPrinted(json, node)
     if (isConverted) to.conversions++
-    // People write "19.9" too, but seldom a whole number in quotes.
+    // The string may be meant as bytes in Avro's JSON encoding. A missing trailing zero, as in
+    // "19.9", is no sign of that, but a whole number in quotes is.
     if (
       (to.wrapped === node || (isConverted && decimal.scale <= 0)) &&
       json.kindOf(node) === 'string'
@@ -139,7 +149,10 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
   }
 }
 
-/** Any text is a decimal in Avro's JSON encoding, so one that was meant as its digits must stand out. */
+/**
+ * Checks a decimal that is given as bytes. Any text is a valid decimal in Avro's JSON encoding, so
+ * one that looks like digits gets a note or an error, instead of silently becoming another number.
+ */
 function checkedDecimal(bytes: Buffer, object: AvroObject, node: number, to: AvroWriter): Buffer {
   const { json, given } = to
   const { precision = MAX_SCALE } = object
@@ -156,7 +169,9 @@ function checkedDecimal(bytes: Buffer, object: AvroObject, node: number, to: Avr
   return bytes
 }
 
-/** The unscaled value as Avro's `bytes`, and then the scale as its `int`. */
+/**
+ * Encodes a big-decimal: the unscaled value as an Avro `bytes`, followed by the scale as an `int`.
+ */
 function bigDecimalBytes(node: number, to: AvroWriter): Uint8Array {
   const { json, out } = to
   const native = findNativeBytes(node, to)

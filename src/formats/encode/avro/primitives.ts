@@ -1,3 +1,8 @@
+/**
+ * The encoders that write JSON as Avro's primitive types, apart from `bytes`. `to.conversions`
+ * counts the values that `read` would print differently than they were given, by which a union
+ * chooses its branch.
+ */
 import { hasEscapes } from '../../../base/text/json-scan.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { findSmallInteger, floatOf, integerOf } from '../numbers.ts'
@@ -76,7 +81,7 @@ function floatType(name: 'float' | 'double'): AvroEncoder {
     write(node, to) {
       const { json, out } = to
       const isNumber = json.kindOf(node) === 'number'
-      // Every reader rounds a default in the same way.
+      // A field's default may be rounded, because every reader rounds it in the same way.
       const float = to.isDefault && isNumber ? Number(json.jsonOf(node)) : floatOf(json, node, name)
       if (!isNumber && Number.isFinite(float)) to.conversions++
       const bytes = out.reserve(8)
@@ -88,7 +93,10 @@ function floatType(name: 'float' | 'double'): AvroEncoder {
   }
 }
 
-/** A string or an integer with its logical type. As in Avro's specification, one that is unknown or misplaced is ignored. */
+/**
+ * Returns the encoder of a string or integer with its logical type. As Avro's specification
+ * requires, a logical type that is unknown or on the wrong type is ignored.
+ */
 export function withLogicalType(type: AvroEncoder, object: AvroObject): AvroEncoder {
   if (type === STRING && object.logicalType === 'uuid') return UUID
   return findTimeType(type, object) ?? type

@@ -11,7 +11,10 @@ interface Field extends FieldType {
   readonly writeDefault: (to: AvroWriter) => void
 }
 
-/** A record gets its fields after it has a name, because they may refer to it. */
+/**
+ * The encoder that writes a JSON object as an Avro record. Fields are added after construction,
+ * because their types may refer to the record itself.
+ */
 export class RecordType implements AvroEncoder {
   readonly name: string
   readonly takes = ['object'] as const
@@ -24,7 +27,7 @@ export class RecordType implements AvroEncoder {
     this.name = name
   }
 
-  /** @param byDefault the JSON of the field's default, if it has one */
+  /** @param defaultJson The JSON of the field's default, if it has one. */
   add(name: string, type: AvroEncoder, byDefault: string | undefined): void {
     const field = {
       name,
@@ -42,6 +45,8 @@ export class RecordType implements AvroEncoder {
     const { json } = to
     const members = json.hasInOrder(node, this.#inOrder) ? undefined : this.#membersOf(json, node)
     to.given.writesAs(node, this.name)
+    // If the members are in the schema's order, they are walked without a map. The first value
+    // follows the object's node and its first name.
     let next = node + 2
     for (const field of this.#inOrder) {
       const member = members === undefined ? next : members.get(field.name)
@@ -63,10 +68,13 @@ export class RecordType implements AvroEncoder {
   }
 }
 
-/** A default is checked only when a record needs it, because registries hold schemas with invalid ones. */
+/**
+ * Returns a function that writes a field's default. The default is encoded and checked only when a
+ * record first needs it, because registries contain schemas with invalid defaults.
+ */
 function defaultWriter(type: AvroEncoder, byDefault: string | undefined): Field['writeDefault'] {
   let bytes: Buffer | undefined
-  // A default that needs itself is invalid too.
+  // This flag also ends the recursion of a default that needs itself, which is invalid.
   let isTried = false
   return (to) => {
     const { out } = to

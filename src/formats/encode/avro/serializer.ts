@@ -14,12 +14,16 @@ import { RecordType } from './record.ts'
 import { unionType } from './union.ts'
 import { type AvroEncoder, AvroWriter } from './writer.ts'
 
-/** To compare the bytes of a few symbols is faster than to make a string of them. */
+/**
+ * The number of an enum's symbols that are compared as bytes. For a few symbols that is faster than
+ * making a string for a lookup.
+ */
 const MAX_COMPARED_SYMBOLS = 16
 
 /**
- * Writes JSON in Avro's binary encoding. The library would need it parsed, which rounds numbers, and it drops unknown fields.
- * Throws for a schema that cannot be used.
+ * Returns a serializer that writes JSON in Avro's binary encoding. avsc is not used, because it
+ * needs parsed JSON, in which numbers are rounded, and it drops unknown fields. Throws for a schema
+ * that cannot be used.
  */
 export async function avroSerializer(schema: Schema): Promise<Serializer> {
   const type = typeOf((await parseSchema(schema)).model as AvroType, new Map())
@@ -32,7 +36,7 @@ export async function avroSerializer(schema: Schema): Promise<Serializer> {
       const start = out.length
       type.write(ROOT, new AvroWriter(given, out))
       if (type.name !== 'bytes') return
-      // Confluent's serializers write a value that is nothing but bytes without its length.
+      // If the whole schema is `bytes`, Confluent's serializers write the value without its length.
       const bytes = out.reserve(0)
       const first = decodeVarint(bytes, start, out.length)?.next ?? start
       out.length = start + bytes.copy(bytes, start, first, out.length)
@@ -40,7 +44,12 @@ export async function avroSerializer(schema: Schema): Promise<Serializer> {
   }
 }
 
-/** @param records those that were begun, because a record may contain itself */
+/**
+ * Builds the encoder of a type.
+ *
+ * @param records The encoders of the records that have been begun, because a record may contain
+ * itself.
+ */
 function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncoder {
   const properties = (): AvroObject => JSON.parse(printJson(model.json)) as AvroObject
   switch (model.kind) {
@@ -93,7 +102,10 @@ function enumType(name: string, symbols: readonly string[]): AvroEncoder {
   }
 }
 
-/** An array is one block of items with their count before it, and then an empty block. So is a map. */
+/**
+ * Writes an array as one block, which is a count followed by the items, and then the empty block
+ * that ends it. A map is written in the same way.
+ */
 function arrayType(type: AvroEncoder): AvroEncoder {
   return {
     name: 'array',

@@ -1,3 +1,8 @@
+/**
+ * The encoders of Avro's logical types for dates and times, and of those that Kafka Connect and
+ * Debezium declare with `connect.name`. A numeric field accepts both its stored number and text in
+ * ISO 8601.
+ */
 import type { TimeType } from '../../../sources/read/time-type.ts'
 import type { AvroObject } from '../../decode/avro-schema.ts'
 import { findAvroTime, findConnectTime } from '../../decode/logical-types.ts'
@@ -16,12 +21,16 @@ const TIMES = {
 
 const UNITS = { DAYS: 'millis', MILLIS: 'millis', MICROS: 'micros', NANOS: 'nanos' } as const
 
-/** A primitive type as a date or time; undefined if it is none, or if its logical type is misplaced. */
+/**
+ * Returns the encoder of a primitive type that is annotated as a date or time. Returns undefined if
+ * it is not, or if the annotation does not suit the type.
+ */
 export function findTimeType(type: AvroEncoder, object: AvroObject): AvroEncoder | undefined {
   const ofAvro = findAvroTime(object.logicalType, type.name)
   const time = ofAvro ?? findConnectTime(object['connect.name'], type.name)
   if (!time?.isText) return time && countType(type, time, ofAvro === undefined)
-  // Debezium writes a zone after a date, which the format of dates does not allow.
+  // Debezium writes a zone after a date, which RFC 3339 does not allow, so the format of such a
+  // text is not checked.
   if (time.kind === 'date') return undefined
   return textType(type, time.kind === 'time' ? 'time' : 'date-time')
 }
@@ -37,7 +46,12 @@ function textType(string: AvroEncoder, format: TimeFormat): AvroEncoder {
   return type
 }
 
-/** @param isInteger the field is a plain integer to Avro, so no number is refused as ambiguous */
+/**
+ * Returns the encoder of a time that is stored as a count of days or of time units.
+ *
+ * @param isInteger Whether only Connect declares the field a time. To Avro it is then a plain
+ * integer, so no number is refused as ambiguous.
+ */
 function countType(integer: AvroEncoder, time: TimeType, isInteger: boolean): AvroEncoder {
   const what = time.kind === 'timestamp' && !time.isUtc ? 'local-timestamp' : time.kind
   const unit = UNITS[time.unit]

@@ -1,3 +1,8 @@
+/**
+ * Chooses the branch of an Avro union for a JSON value, which usually does not name it. Where the
+ * choice is doubtful, it records a guess, which becomes a note to the user
+ * (formats/encode/given-value.ts).
+ */
 import { memoized } from '../../../base/collections/memoized.ts'
 import { listed } from '../../input/record.ts'
 import { typesMeant, typesNamed } from '../given-value.ts'
@@ -5,7 +10,10 @@ import type { JsonKind } from '../json-nodes.ts'
 import { Mismatch } from '../mismatch.ts'
 import type { AvroEncoder, AvroWriter, UnionChoice } from './writer.ts'
 
-/** Serializers take these for a number or a text only if no other branch holds it. */
+/**
+ * Returns the order in which a branch is tried. Serializers use `double`, `float` and `bytes` for a
+ * number or text only if no other branch can hold it.
+ */
 function rankOf({ type: { name, kinds } }: UnionChoice): number {
   return name === 'float' ? 2 : name === 'double' || kinds.includes('bytes') ? 1 : 0
 }
@@ -15,9 +23,10 @@ function nameOf({ type }: UnionChoice): string {
 }
 
 /**
- * A value takes the branch that its record names. Otherwise it takes the first branch from which
- * `read` prints it as it was given, or else the one that converts the least. `{"branch": value}`
- * names its branch, unless another one holds that object as it is.
+ * Returns the encoder of a union. A value takes the branch that the input record's `valueType` or
+ * `keyType` names. Otherwise it takes the first branch from which `read` would print it as it was
+ * given, or else the one that needs the fewest conversions. `{"branch": value}` names its branch,
+ * unless another branch can hold that object as it is.
  */
 export function unionType(types: readonly AvroEncoder[]): AvroEncoder {
   const branches = types
@@ -89,6 +98,7 @@ function writeBranch({ index, type, isWrapped }: UnionChoice, node: number, to: 
   type.write(to.wrapped ?? node, to)
 }
 
+/** Records a guess if the value also fits another branch. */
 function noteRival({ type, isWrapped, rival }: UnionChoice, node: number, to: AvroWriter): void {
   if (rival === undefined) return
   const { name } = rival.type
@@ -105,13 +115,16 @@ function noteRival({ type, isWrapped, rival }: UnionChoice, node: number, to: Av
   )
 }
 
-/** Whether it would be a guess to prefer a branch, if the other one holds the value too. */
+/** Whether the preference for `chosen` deserves a note, if `other` can hold the value too. */
 function areRivals(chosen: UnionChoice, other: UnionChoice): boolean {
   if (chosen.isWrapped || other.isWrapped) return other.isWrapped
   return chosen.type.family !== undefined && chosen.type.family === other.type.family
 }
 
-/** Tries the candidates, and takes back what they write. If all fail, the one that came furthest tells why. */
+/**
+ * Writes the value with each candidate, undoes the output, and returns the best candidate. If all
+ * fail, it returns the error of the one that wrote the most bytes.
+ */
 function choose(
   candidates: readonly UnionChoice[],
   node: number,
@@ -125,7 +138,8 @@ function choose(
   let best: { readonly choice: UnionChoice; readonly conversions: number } | undefined
   let nearest: { readonly error: Mismatch; readonly length: number } | undefined
   for (const choice of candidates) {
-    // No later branch is better than one that converts nothing, so it matters only for a note.
+    // No later branch can beat one that needs no conversion, so it is tried only if it could lead
+    // to a note.
     if (best?.conversions === conversions) {
       const isOpen = given.notes(best.choice.type) && areRivals(best.choice, choice)
       const fields = choice.isWrapped ? undefined : choice.type.fields
@@ -138,7 +152,7 @@ function choose(
         best = { choice, conversions: to.conversions }
     } catch (error) {
       if (!(error instanceof Mismatch)) throw error
-      // An unknown field suggests that another record is meant.
+      // An unknown field suggests that another record is meant, so this error ranks last.
       const isUnknown = choice.type.fields?.has(String(error.path[0])) === false
       const length = isUnknown ? 0 : out.length
       if (choice.isWrapped || (error.path.length > 0 && length > (nearest?.length ?? -1)))

@@ -7,17 +7,24 @@ import type { FieldType, TextKind } from '../serializer.ts'
 
 const MAX_LONG_BYTES = 10
 
-/** A type of Avro, which writes the nodes of JSON that comply with it. */
+/**
+ * The encoder of one Avro type. It writes a JSON node that complies with the type in Avro's binary
+ * encoding.
+ */
 export interface AvroEncoder {
-  /** Its name as a branch of a union. */
+  /** The type's name as a branch of a union. */
   readonly name: string
-  /** The kinds of JSON that can comply with it. */
+  /** The kinds of JSON that can comply with the type. */
   readonly takes: readonly JsonKind[]
+  /** The kinds of value as which a text cell may be read for the type. */
   readonly kinds: readonly TextKind[]
   readonly fields?: ReadonlyMap<string, FieldType> | undefined
-  /** A union may have several branches of one family, which mean different things to consumers. */
+  /**
+   * The group of types that one JSON value can fit alike. A union may have several branches of one
+   * family, which mean different things to consumers, so choosing among them gets a note.
+   */
   readonly family?: 'object' | 'enum' | 'fixed' | 'time' | undefined
-  /** Throws Mismatch. */
+  /** Writes a node. Throws Mismatch if it does not comply. */
   readonly write: (node: number, to: AvroWriter) => void
 }
 
@@ -26,13 +33,25 @@ export class AvroWriter {
   readonly given: GivenValue
   readonly json: JsonNodes
   readonly out: RowBuffer
-  /** The JSON is the default of a field, in which each character of a string is one byte. */
+  /**
+   * Whether the JSON is a field's default from the schema, in which bytes are a string with one
+   * character for each byte.
+   */
   readonly isDefault: boolean
-  /** How many values so far `read` would print in another way than they were given. */
+  /**
+   * The number of values so far that `read` would print differently than they were given. A union
+   * prefers the branch with the fewest.
+   */
   conversions = 0
-  /** The node inside the last `{"branch": value}`. */
+  /**
+   * The node of the value inside `{"branch": value}`, if the last union's value was written that
+   * way.
+   */
   wrapped: number | undefined
-  /** The branch that each union has chosen for a node. Unions inside unions would otherwise take exponential time. */
+  /**
+   * The branch that each union has chosen for each node. Without this cache, nested unions would
+   * take exponential time.
+   */
   choices: Map<AvroEncoder, Map<number, UnionChoice | Mismatch>> | undefined
 
   constructor(given: GivenValue, out: RowBuffer, isDefault = false) {
@@ -42,7 +61,7 @@ export class AvroWriter {
     this.isDefault = isDefault
   }
 
-  /** @param integer as a number it is within ±2^52 */
+  /** Writes an `int` or `long` as a zigzag varint. A `number` must be within ±2^52. */
   long(integer: number | bigint): void {
     const { out } = this
     const bytes = out.reserve(MAX_LONG_BYTES)
@@ -61,11 +80,12 @@ export class AvroWriter {
   }
 }
 
+/** A branch of a union, as a candidate for a value. `index` is its position in the union. */
 export interface UnionChoice {
   readonly index: number
   readonly type: AvroEncoder
-  /** The value is `{"branch": value}`. */
+  /** Whether the value is written as `{"branch": value}`. */
   readonly isWrapped: boolean
-  /** Another branch that holds the value, and may be the intended one. */
+  /** Another branch that can hold the value, and may be the intended one. */
   readonly rival?: UnionChoice
 }

@@ -5,6 +5,11 @@ import { parseSchema } from '../../../schema-types/parsed-schema.ts'
 import type { Schema } from '../../../schema-types/schema.ts'
 import { type FindTagged, type IsTagged, TAGS } from './tags.ts'
 
+/**
+ * Returns a function that searches Avro's binary encoding for a value in or below a field that a
+ * data contract's rule applies to. An append refuses such a value, because kafkats cannot run the
+ * rule, which may encrypt it. The function returns the value's path, or undefined if there is none.
+ */
 export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<FindTagged> {
   const root = (await parseSchema(schema)).model as AvroType
   const find = (
@@ -30,7 +35,7 @@ export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<
         return undefined
       case 'array':
       case 'map':
-        // The serializer writes no block with a negative count.
+        // The bytes come from our own serializer, which writes no block with a negative count.
         for (let count = reader.varint(); count > 0; count = reader.varint()) {
           for (let index = 0; index < count; index++) {
             const step = type.kind === 'map' ? reader.bytes(reader.varint()).toString() : index
@@ -45,7 +50,7 @@ export async function taggedInAvro(schema: Schema, isTagged: IsTagged): Promise<
     }
   }
   const fail = (text: string): InvalidInputError => new InvalidInputError(text)
-  // A value that is nothing but bytes has no fields, and is written without its length.
+  // A schema that is only `bytes` has no fields, and its value is written without a length.
   return (bytes) =>
     root.kind === 'bytes' ? undefined : find(root, new Reader(bytes, {}, { fail }), false)
 }

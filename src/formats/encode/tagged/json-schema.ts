@@ -3,6 +3,7 @@ import { parseSchema } from '../../../schema-types/parsed-schema.ts'
 import type { Schema } from '../../../schema-types/schema.ts'
 import { type FindTagged, type IsTagged, TAGS } from './tags.ts'
 
+/** The keywords whose subschemas describe the same value as the schema that has them. */
 const OF_SAME_VALUE = [
   'allOf',
   'anyOf',
@@ -16,7 +17,14 @@ const OF_SAME_VALUE = [
 const OF_ITEMS = ['items', 'prefixItems', 'additionalItems', 'unevaluatedItems', 'contains']
 const OF_OTHER_MEMBERS = ['additionalProperties', 'unevaluatedProperties']
 
-/** A tag counts in every branch and pattern that could describe a value, whether it fits or not. */
+/**
+ * Returns a function that searches JSON for a value in or below a field that a data contract's rule
+ * applies to. An append refuses such a value, because kafkats cannot run the rule, which may
+ * encrypt it. The function returns the value's path, or undefined if there is none.
+ *
+ * To miss no field, a tag counts in every branch and pattern that could describe a value, whether
+ * the value matches it or not.
+ */
 export async function taggedInJson(schema: Schema, isTagged: IsTagged): Promise<FindTagged> {
   const root = (await parseSchema(schema)).model as JsonNode
   const find = (

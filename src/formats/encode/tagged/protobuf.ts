@@ -8,6 +8,11 @@ import { readIndexes } from '../../decode/protobuf-indexes.ts'
 import { ProtobufMessages } from '../../decode/protobuf-messages.ts'
 import { type FindTagged, type IsTagged, withReferences } from './tags.ts'
 
+/**
+ * Returns a function that searches an encoded Protobuf message for a value in or below a field that
+ * a data contract's rule applies to. An append refuses such a value, because kafkats cannot run the
+ * rule, which may encrypt it. The function returns the value's path, or undefined if there is none.
+ */
 export async function taggedInProtobuf(schema: Schema, isTagged: IsTagged): Promise<FindTagged> {
   const messages = await ProtobufMessages.of(schema, (await import('protobufjs')).default)
   const tags = await tagsOfFields(schema)
@@ -41,7 +46,11 @@ export async function taggedInProtobuf(schema: Schema, isTagged: IsTagged): Prom
   }
 }
 
-/** By the scope and the number of each field. The library may get a text without these options. */
+/**
+ * Returns the tags of all fields, keyed by the full name of the enclosing scope and the field's
+ * number. They are read with our own parser, because protobufjs may be given a text without these
+ * options.
+ */
 async function tagsOfFields(schema: Schema): Promise<ReadonlyMap<string, readonly string[]>> {
   const tags = new Map<string, readonly string[]>()
   const add = (scope: Scope | Message, outer: string): void => {

@@ -1,3 +1,8 @@
+/**
+ * A rule of Confluent's data contracts, such as one that encrypts, selects its fields by tags.
+ * kafkats cannot run such rules, so an append must find and refuse the values that they would
+ * change. This file has the parts of that search that Avro, Protobuf and JSON Schema share.
+ */
 import { isRecord } from '../../../schema-types/is-record.ts'
 import type { Schema } from '../../../schema-types/schema.ts'
 import type { Mismatch } from '../mismatch.ts'
@@ -5,18 +10,25 @@ import type { Mismatch } from '../mismatch.ts'
 /** The property that holds the tags of a field in Avro and JSON Schema. */
 export const TAGS = 'confluent:tags'
 
-/** Whether a rule applies to a field, by its full name and the tags that the schema gives it. */
+/**
+ * Tests whether a rule applies to a field, given the field's full name and the tags that the schema
+ * gives it.
+ */
 export type IsTagged = (fullName: string, ownTags: unknown) => boolean
 
 /**
- * Finds a value other than null in or below a tagged field. It takes the encoded bytes after the
- * id, because only they show the defaults and the branches that were chosen.
+ * Returns the path of a value other than null in or below a tagged field, or undefined if there is
+ * none. It takes the encoded bytes after the schema id, because only they show the defaults and the
+ * union branches that were chosen.
  */
 export type FindTagged = (bytes: Buffer) => Mismatch['path'] | undefined
 
 /**
- * @param tags of the rule; without any, it applies to all fields
- * @param metadata of the schema, which can tag fields by patterns of their names
+ * Returns the test of whether a rule applies to a field.
+ *
+ * @param tags The rule's tags. A rule without any applies to all fields.
+ *
+ * @param metadata The schema's metadata, which can tag fields by patterns of their names.
  */
 export function tagTest(tags: readonly unknown[], metadata: unknown): IsTagged {
   const hasTag = (others: unknown): boolean => [others].flat().some((tag) => tags.includes(tag))
@@ -29,8 +41,8 @@ export function tagTest(tags: readonly unknown[], metadata: unknown): IsTagged {
 }
 
 /**
- * `*` and `?` stay within one name, and `**` goes across dots. To miss no field, a path may lack
- * its namespace, and positions in lists are ignored.
+ * Compiles a pattern of field names. `*` and `?` match within one name, and `**` across dots. To
+ * miss no field, the pattern may lack its namespace, and list indexes in it are ignored.
  */
 function patternOf(path: string): RegExp {
   const source = path.replace(/\[[^\]]*\]|\*+|\W/g, (part) => {
@@ -40,7 +52,7 @@ function patternOf(path: string): RegExp {
   return new RegExp(`(?:^|\\.)${source}$`, 's')
 }
 
-/** A schema and all that it refers to, at any depth. */
+/** Returns a schema and all the schemas that it refers to, at any depth. */
 export function withReferences(schema: Schema): Schema[] {
   const schemas = new Set([schema])
   for (const { references } of schemas) for (const each of references) schemas.add(each.schema)
