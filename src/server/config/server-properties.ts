@@ -1,3 +1,8 @@
+/**
+ * Parses and validates a Kafka `server.properties` file for the broker. It opens no other file:
+ * server/config/settings-file.ts loads the keystores that the result names, and merges it with the
+ * command line.
+ */
 import type { SecureVersion } from 'node:tls'
 import { CorruptCheckpointError, InvalidConfigError } from '../../base/errors.ts'
 import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
@@ -22,66 +27,80 @@ import { PropertyReader } from './property-reader.ts'
 import { acceptedLogins, type Login, ownLogin } from './sasl-properties.ts'
 import { isKafkas, refuseMisspelt, refuseUnsafe, unusedNotes } from './unused-configs.ts'
 
-/** What a `server.properties` of Kafka asks for, as far as kafkats can do it. */
+/** The settings of a Kafka `server.properties` file, as far as kafkats supports them. */
 export interface ServerProperties {
   readonly nodeId: number
-  /** Controllers of the cluster that the broker joins; undefined for a node that is its own controller. */
+  /**
+   * The controllers of the cluster that the broker joins; undefined for a node that is its own
+   * controller.
+   */
   readonly controllers: readonly Endpoint[] | undefined
-  /** `log.dirs`, else `log.dir`; empty without both. */
+  /** The value of `log.dirs`, or else of `log.dir`. It is empty if neither is set. */
   readonly logDirs: readonly string[]
+  /** The main listener: the inter-broker listener in a cluster, and otherwise the first one. */
   readonly listener: ListenerProperties
   readonly rack: string | undefined
-  /** Settings that the broker has a use for. */
+  /** The remaining settings that the broker supports. */
   readonly brokerConfig: ConfigProperties
-  /** The other settings, by which the start decides whether it may go without them. */
+  /**
+   * The settings that `isSupportedSetting` rejects. The start checks that it is safe to run without
+   * them.
+   */
   readonly unservedConfig: ReadonlyMap<string, string>
-  /** Of a listener with TLS. */
+  /** The keystore of the main listener, if that uses TLS and no certificate is given elsewhere. */
   readonly keystore: Keystore | undefined
   readonly minVersion: SecureVersion | undefined
-  /** Of a listener with SASL. */
+  /** The logins of the main listener, if that uses SASL and no users are given elsewhere. */
   readonly sasl: SaslOptions | undefined
-  /** Further listeners. */
+  /** The listeners besides the main one. */
   readonly clientListeners: readonly ClientListenerProperties[]
-  /** How a broker of a cluster connects to the others, and to the controllers. */
+  /**
+   * How a broker in a cluster connects to the other brokers and to the controllers. Both are
+   * undefined on a single node.
+   */
   readonly toBrokers: Connecting | undefined
   readonly toControllers: Connecting | undefined
-  /** The file has passwords or private keys. */
+  /** Whether the file contains passwords or private keys. */
   readonly hasSecrets: boolean
-  /** What the file says in vain, a sentence each. */
+  /** Notes about the settings and lines that have no effect, one sentence each. */
   readonly notes: readonly string[]
 }
 
-/** A listener that other brokers do not use. */
+/** A listener that other brokers do not use, with its security settings. */
 export type ClientListenerProperties = Pick<
   ServerProperties,
   'keystore' | 'listener' | 'minVersion' | 'sasl'
 >
 
-/** How a broker connects to another node. */
+/** The security settings with which a broker connects to another node. */
 export interface Connecting {
-  /** Whom it trusts, if the connection has TLS. */
+  /** The authorities to trust; undefined if the connection does not use TLS. */
   readonly tls: { readonly truststore: Truststore } | undefined
   readonly login: Login | undefined
 }
 
 export interface ServerPropertiesOptions {
-  /** For errors and notes. */
+  /** The file's path, for errors and notes. */
   readonly file: string
-  /** Properties that go before those of the file. */
+  /** Properties that override those of the file. */
   readonly given?: ConfigProperties | undefined
-  /** Certificate and key are given elsewhere. */
+  /** Whether the certificate and key are given elsewhere, so that the file needs no keystore. */
   readonly hasTls?: boolean | undefined
-  /** Users are given elsewhere. */
+  /** Whether the SASL users are given elsewhere, so that the file needs none. */
   readonly hasUsers?: boolean | undefined
 }
 
-/** That of UTF-8, in a file whose bytes are characters. Joined files have one for each part. */
+/**
+ * Matches UTF-8's byte order mark in text that was decoded as Latin-1. Concatenated files can have
+ * one at the start of each part.
+ */
 const BYTE_ORDER_MARKS = /^\xef\xbb\xbf/gm
 
 const SECRET = /(password|sasl\.jaas\.config|ssl\.keystore\.key)$/
 
 /**
- * Reads Kafka's file of a broker. What the file asks for and kafkats cannot do is a note, or refused if it would be unsafe to go on.
+ * Parses the text of a `server.properties` file. A setting that kafkats does not support becomes a
+ * note, or an error if it would be unsafe to ignore.
  * @throws InvalidConfigError
  */
 export function readServerProperties(
@@ -185,7 +204,10 @@ function nodeIdOf(properties: PropertyReader): number {
 
 const ADDRESS = /^(?:\d+@)?\[?(?<host>[^\s/@[\]]+?)\]?:(?<port>\d{1,5})$/
 
-/** From `host:port`, or `id@host:port` of a voter. */
+/**
+ * Returns the controllers' addresses, from `host:port` of the bootstrap servers or else
+ * `id@host:port` of the voters.
+ */
 function controllersOf(properties: PropertyReader, isMember: boolean): readonly Endpoint[] {
   const [servers, voters] = ['controller.quorum.bootstrap.servers', 'controller.quorum.voters']
   const [bootstrap, quorum] = [properties.list(servers), properties.list(voters)]
@@ -205,7 +227,7 @@ function controllersOf(properties: PropertyReader, isMember: boolean): readonly 
   })
 }
 
-/** In a cluster, the one that other brokers use comes first. */
+/** Returns the broker's listeners. In a cluster, the inter-broker listener comes first. */
 function listenersOf(
   properties: PropertyReader,
   isMember: boolean,
@@ -225,6 +247,7 @@ function listenersOf(
   })
 }
 
+/** Reads the TLS and SASL settings of a listener, except those that are given elsewhere. */
 function protectedBy(
   properties: PropertyReader,
   listener: ListenerProperties,
@@ -260,10 +283,13 @@ function refuseOtherMetadata(properties: PropertyReader, logDirs: readonly strin
   )
 }
 
-/** Anything else may be part of a key or a password. */
+/** The form of a setting's name. Any other text may be part of a key or a password. */
 const NAME = /^[a-z][\w-]*(?:\.[\w-]+)+$/i
 
-/** Without what is no name: it may be a secret whose line was broken. */
+/**
+ * Returns a note about unknown settings. It omits text that does not look like a name, which may be
+ * the rest of a secret whose line was broken.
+ */
 function unknownNote(names: readonly string[]): string[] {
   const unknown = names.filter((name) => NAME.test(name))
   return unknown.length > 0 ? [`Kafka has no broker config ${unknown.join(', ')}`] : []

@@ -1,3 +1,7 @@
+/**
+ * Merges a Kafka `server.properties` file into the settings from the command line of `kafkats
+ * serve`, and loads the keystores and truststores that the file names.
+ */
 import { hostname } from 'node:os'
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import { systemAuthorities } from '../../base/platform/system-authorities.ts'
@@ -18,9 +22,9 @@ import {
   type ServerProperties,
 } from './server-properties.ts'
 
-/** How to connect and log in to another node. */
+/** The credentials with which a broker connects and logs in to another node. */
 export interface NodeCredentials {
-  /** PEM of the authorities to trust; given, connections use TLS. */
+  /** The certificate authorities to trust, in PEM. Connections use TLS if this is given. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: Login | undefined
 }
@@ -33,42 +37,43 @@ export interface NamedListener extends Endpoint {
   readonly sasl: SaslOptions | undefined
 }
 
-/** What a broker is started with, whether options or a file ask for it. */
+/** The settings that a broker is started with, whether they come from options or from a file. */
 export interface BrokerSettings {
   readonly dir?: string | undefined
-  /** Further log directories of a broker of a cluster. */
+  /** The log directories besides `dir`, which only a broker in a cluster may have. */
   readonly moreDirs?: readonly string[] | undefined
   readonly listen?: Endpoint | undefined
   readonly advertise?: Endpoint | undefined
   readonly nodeId?: number | undefined
-  /** Of the cluster that it joins. */
+  /** The controllers of the cluster that the broker joins; undefined for a single node. */
   readonly controllers?: readonly Endpoint[] | undefined
   readonly listenerName?: string | undefined
-  /** Further listeners. */
+  /** The listeners besides the one at `listen`. */
   readonly clientListeners?: readonly NamedListener[] | undefined
   readonly rack?: string | undefined
   readonly brokerConfig: ConfigProperties
-  /** The configs of a file that the broker has no use for. */
+  /** The settings in the file that the broker does not support. */
   readonly unservedConfig?: ReadonlyMap<string, string> | undefined
   readonly allowAnonymous: boolean
   readonly tls?: TlsIdentity | undefined
   readonly sasl?: SaslOptions | undefined
-  /** How to connect to the other brokers of a cluster. */
+  /** The credentials for the other brokers of a cluster. */
   readonly credentials?: NodeCredentials | undefined
   readonly controllerCredentials?: NodeCredentials | undefined
-  /** A file with passwords or private keys. */
+  /** The path of the settings file, if it contains passwords or private keys. */
   readonly secretsFile?: string | undefined
-  /** What a file asks for in vain, a sentence each. */
+  /** Notes about the file's settings that have no effect, one sentence each. */
   readonly notes?: readonly string[]
 }
 
 /**
- * Adds what a `server.properties` of Kafka has to what was given, which goes first.
+ * Returns the given settings, completed from a Kafka `server.properties` file. The given ones take
+ * precedence.
  * @throws InvalidArgumentError, InvalidConfigError
  */
 export function withServerProperties(given: BrokerSettings, file: string): BrokerSettings {
   const { listen, nodeId, controllers, rack } = given
-  // A file of Java properties has one byte a character.
+  // A Java properties file has one byte per character.
   const found = readServerProperties(readSmallFile(file).toString('latin1'), {
     file,
     hasTls: given.tls !== undefined,
@@ -118,8 +123,10 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
 }
 
 /**
- * The certificate and the users of a listener. In a cluster, the given ones are for the listener between brokers. On a single node
- * they are for the listeners whose protocol needs them. If none does, they are for all, so that no listener stays open unnoticed.
+ * Chooses the certificate and the users of a listener. In a cluster, those from the command line
+ * apply to the inter-broker listener. On a single node they apply to the listeners whose protocol
+ * needs them. If no listener does, they apply to all, so that none stays unprotected without the
+ * user noticing.
  */
 function securityOf(
   { listener, keystore, minVersion, sasl }: ClientListenerProperties,
@@ -151,8 +158,10 @@ function refuseSeveral(logDirs: readonly string[], file: string): never {
 }
 
 /**
- * As Kafka, a listener on every address is known by the name of the machine.
- * @throws InvalidConfigError if that address is written out, to which nobody can connect
+ * Returns the address that a listener advertises, or undefined if that is the bound one. As in
+ * Kafka, an empty host, which binds every address, is advertised as the machine's host name.
+ * @throws InvalidConfigError if the host is a wildcard such as 0.0.0.0, to which no client can
+ * connect
  */
 function advertisedAddress(
   { name, host, port, advertised }: ListenerProperties,
@@ -187,7 +196,10 @@ function credentialsOf(connecting: Connecting | undefined): NodeCredentials | un
   return { tlsCa: Buffer.from(asPem(text)), sasl }
 }
 
-/** Gives PEM the line ends that OpenSSL needs and Kafka does not. Other text stays as it is, for the error of whatever reads it. */
+/**
+ * Rewrites PEM with the line breaks that OpenSSL needs and Kafka does not. Text that is not PEM is
+ * returned unchanged, so that its reader reports the error.
+ */
 function asPem(text: string): string {
   return pemText(pemBlocks(text)) || text
 }

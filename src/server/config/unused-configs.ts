@@ -1,4 +1,8 @@
-/** Decides about the configs that the broker has no use for, whether a file or an option has them. */
+/**
+ * Checks the broker configs that kafkats does not use, whether they come from a file or from an
+ * option. Each is either ignored with a note, or refused because it is misspelt or would be unsafe
+ * to ignore.
+ */
 import { InvalidConfigError } from '../../base/errors.ts'
 import { editDistance } from '../../base/text/edit-distance.ts'
 import { baseName, brokerSettingsAt } from '../../internal-topics/configs/kafka-broker-settings.ts'
@@ -7,20 +11,27 @@ import { isServed } from './broker-config.ts'
 import { BROKER_SETTINGS } from './broker-settings.ts'
 import { PropertyReader } from './property-reader.ts'
 
-/** Settings that must not be passed over, with the reason, and the value that changes nothing. */
+/**
+ * The settings that must not be ignored, each with the reason and with its harmless value, if it
+ * has one.
+ */
 const REFUSED: Readonly<Record<string, readonly [reason: string, harmless?: string]>> = {
   'config.providers': ['it does not resolve variables, and would use them literally'],
   'remote.log.storage.system.enable': ['it has no tiered storage', 'false'],
 }
-/** What a broker leaves to the controllers, or has from them. */
+/**
+ * The settings that only a controller applies. They are refused on a single node, which is its own
+ * controller.
+ */
 const REFUSED_OF_CONTROLLERS: typeof REFUSED = {
   'alter.config.policy.class.name': ['it runs no policies, so every config would be accepted'],
   'create.topic.policy.class.name': ['it runs no policies, and every topic would be accepted'],
 }
 
 /**
- * Settings that only the reader of a config file applies, with what takes their place. If they were ignored, the broker would
- * have other addresses, other files or less security than they ask for. Where `values` is given, only those are unsafe.
+ * The settings that apply only if they come from a config file, each with the flag or option that
+ * replaces it. If they were ignored, the broker would have other addresses, other files or less
+ * security than the user asked for. Where `values` is given, only matching values are unsafe.
  */
 // prettier-ignore
 const FILE_ONLY: readonly { readonly names: RegExp; readonly values?: RegExp; readonly use: string }[] = [
@@ -33,12 +44,15 @@ const FILE_ONLY: readonly { readonly names: RegExp; readonly values?: RegExp; re
   { names: /^(listener\.security\.protocol\.map|security\.inter\.broker\.protocol)$/, values: /SSL|SASL/i, use: '--tls-cert and --sasl-users, or the options tls and sasl' },
 ]
 
-/** So many letters of a name may be mistyped. */
+/** The largest edit distance at which a hint suggests a known name. */
 const MAX_TYPOS = 3
-/** A name in a file that differs by more is taken for the setting of a plug-in or of an older Kafka. */
+/**
+ * The largest edit distance at which a name in a file is refused as a typo. A name that differs by
+ * more is taken for a setting of a plug-in or of an older Kafka.
+ */
 const MAX_TYPOS_IN_FILE = 2
 
-/** Whether Kafka's brokers have a setting. */
+/** Whether Kafka's brokers have a setting of this name, with or without a listener's prefix. */
 export function isKafkas(name: string): boolean {
   const settings = brokerSettingsAt(NEWEST_LEVEL)
   const base = baseName(name)
@@ -47,8 +61,9 @@ export function isKafkas(name: string): boolean {
 }
 
 /**
- * @param isMember the broker joins a cluster, whose controllers have configs of their own
- * @throws InvalidConfigError for a setting that would be unsafe to ignore
+ * Refuses the settings that would be unsafe to ignore.
+ * @param joinsCluster whether the broker joins a cluster, whose controllers have their own configs
+ * @throws InvalidConfigError
  */
 export function refuseUnsafe(properties: PropertyReader, isMember: boolean): void {
   const refused = isMember ? REFUSED : { ...REFUSED, ...REFUSED_OF_CONTROLLERS }
@@ -62,8 +77,9 @@ export function refuseUnsafe(properties: PropertyReader, isMember: boolean): voi
 }
 
 /**
- * Checks the configs of an option or a flag.
- * @throws InvalidConfigError for one that Kafka does not have, or that would be unsafe to ignore
+ * Checks the configs that were given by an option or a flag, and not by a file.
+ * @throws InvalidConfigError for a config that Kafka does not have, or that would be unsafe to
+ * ignore
  */
 export function checkUnused(given: ReadonlyMap<string, string>, isMember: boolean): void {
   const properties = new PropertyReader(given)
@@ -85,13 +101,19 @@ export function checkUnused(given: ReadonlyMap<string, string>, isMember: boolea
   }
 }
 
-/** A sentence about those of Kafka's settings that have no effect, if there are any. */
+/**
+ * Returns a note that lists the Kafka settings among `names` that have no effect, if there are any.
+ */
 export function unusedNotes(names: Iterable<string>): string[] {
   const unused = [...names].filter((name) => !isServed(name) && isKafkas(name))
   return unused.length > 0 ? [`these configs have no effect in kafkats: ${unused.join(', ')}`] : []
 }
 
-/** @throws InvalidConfigError for a name of a file that is nearly one of Kafka's, because the config that was meant may keep people out */
+/**
+ * Refuses a name in a file that is nearly one of Kafka's, because the intended config may be one
+ * that restricts access.
+ * @throws InvalidConfigError
+ */
 export function refuseMisspelt(names: readonly string[]): void {
   for (const name of names) {
     const meant = isServed(name) || isKafkas(name) ? undefined : findMeant(name, MAX_TYPOS_IN_FILE)
@@ -107,7 +129,10 @@ function hintForUnknown(name: string): string {
   return meant === undefined ? 'docs/serve-settings.md lists the configs' : `did you mean ${meant}?`
 }
 
-/** The nearest known name, also behind the prefix of a listener or of its mechanism. Case and invisible characters do not count. */
+/**
+ * Returns the nearest known name within `maxTypos` edits, which may have the prefix of a listener
+ * or of its SASL mechanism. Case and invisible characters are ignored.
+ */
 function findMeant(name: string, maxTypos: number): string | undefined {
   const typed = name.replace(/[^!-~]/g, '').toLowerCase()
   const parts = typed.split('.').slice(2)

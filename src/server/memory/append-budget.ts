@@ -3,9 +3,9 @@ import type { Log, BatchWorkers } from '../../storage/index.ts'
 
 type Thread = Pick<BatchWorkers, 'prepare'>
 
-/** About how much memory a waiting append takes besides its batch. */
+/** The approximate memory of a waiting append, without its batch. */
 const APPEND_BYTES = 4096
-/** What one log may hold while the budget is more than half full. */
+/** The memory that the appends of one log may take while the budget is more than half full. */
 const SHARE_BYTES = 16 * APPEND_BYTES
 /** All rejections share this error, because creating a stack trace for each would be slow. */
 const REFUSAL = new BrokerRefusedError('too many batches wait for the disk', {
@@ -13,9 +13,12 @@ const REFUSAL = new BrokerRefusedError('too many batches wait for the disk', {
 })
 
 /**
- * Limits the memory of producers' appends that wait for the disk, apart from their frames, which
- * `RequestMemoryPool` counts. As it fills, the logs with the most waiting appends reject first,
- * with an error that producers retry. A log with none still takes any batch that has not grown.
+ * Limits the memory of producers' appends that wait for the disk. Their request frames are not
+ * included, because `RequestMemoryPool` counts those.
+ *
+ * Below half of the limit, every append is accepted. Above it, a log that has used up its share
+ * rejects appends with an error that producers retry. At the limit, only a log with no waiting
+ * append accepts one, and only if recompression has not enlarged the batch.
  */
 export class AppendBudget {
   readonly #limitBytes: number
@@ -38,7 +41,7 @@ export class AppendBudget {
     return hasRoom ? undefined : REFUSAL
   }
 
-  /** Counts an append until it has ended. */
+  /** Counts an append against the budget until its promise settles, and returns the append. */
   hold<Result>(log: Log, append: Result | Promise<Result>): Result | Promise<Result> {
     if (append instanceof Promise) {
       const release = this.#take(log, APPEND_BYTES)
@@ -48,8 +51,9 @@ export class AppendBudget {
   }
 
   /**
-   * Like {@link hold}, but from the moment a worker has prepared the batch, which may have grown a
-   * thousandfold. It rejects if there is no room for that.
+   * Like {@link hold}, for a batch that a worker thread prepares first. The count starts once the
+   * batch is prepared, because recompression may have enlarged it a thousandfold. The promise
+   * rejects if there is no room for the prepared batch.
    */
   holdPrepared<Result>(
     log: Log,

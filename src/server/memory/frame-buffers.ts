@@ -1,29 +1,41 @@
 /**
- * Memory for the bytes of requests, which is used again. New memory is slow to fill, and V8 collects the whole heap for each
- * 64 MiB of it. A buffer from here holds the bytes of an earlier request until it is filled.
+ * A process-wide pool of buffers for request frames. Reuse matters because new memory is slow to
+ * fill, and because V8 collects the whole heap for each 64 MiB that is allocated. A buffer from the
+ * pool is not zeroed: it holds the bytes of an earlier request until it is filled.
  */
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
 import { freeBuffer } from '../../base/platform/free-buffer.ts'
 import { clearTimeout, setTimeout } from '../../base/platform/timers.ts'
 
-/** Smaller frames share Node's own pool. */
+/** The size of the smallest pooled buffer. Smaller frames use Node's own pool. */
 const LEAST_BYTES = 4096
-/** Enough for what producers send by default. */
+/** The size of the largest pooled buffer, which is enough for a producer's default request size. */
 export const MAX_REUSED_BYTES = 1_100_000
-/** The limit for all memory that waits to be used again. */
+/** The limit on the total size of the free buffers. */
 const KEPT_BYTES = 24 * 1024 * 1024
-/** That memory is dropped this often, so that an idle broker has none, and a busy one has the sizes in use. */
+/**
+ * The interval at which the free buffers are dropped, so that an idle broker has none, and a busy
+ * one has only the sizes in use.
+ */
 const KEPT_MS = 10_000
 
+/** The memory that this pool has allocated, whether it is free or in use. */
 const own = new WeakSet<ArrayBufferLike>()
-/** By size. The memory that was used last is taken first, because the processor's cache still has it. */
+/**
+ * The free memory, by size. The most recently used is taken first, because it is still in the
+ * processor's cache.
+ */
 const free = new Map<number, ArrayBufferLike[]>()
 let freeBytes = 0
 let expiry: NodeJS.Timeout | undefined
 
-/** A buffer of `bytes`, whose memory is at most an eighth larger, or is a part of Node's pool. */
+/**
+ * Returns an uninitialized buffer of `bytes`. Its underlying memory is at most an eighth larger, or
+ * is a part of Node's pool.
+ */
 export function frameBuffer(bytes: number): Buffer {
   if (bytes < LEAST_BYTES || bytes > MAX_REUSED_BYTES) return Buffer.allocUnsafe(bytes)
+  // Round the size up to one of eight classes per power of two.
   const step = 1 << (28 - Math.clz32(bytes))
   const size = Math.min(MAX_REUSED_BYTES, (bytes + step - 1) & -step)
   let memory = free.get(size)?.pop()
@@ -32,7 +44,10 @@ export function frameBuffer(bytes: number): Buffer {
   return Buffer.from(memory, 0, bytes)
 }
 
-/** Takes back a buffer of which no view is used any more, and frees it if it is not kept. It must be called at most once for each. */
+/**
+ * Returns a buffer to the pool, or frees it if the pool does not keep it. No view of the buffer may
+ * be used afterwards, and it must be recycled at most once.
+ */
 export function recycle(buffer: Buffer): void {
   if (buffer.length < LEAST_BYTES) return
   const memory = buffer.buffer

@@ -1,17 +1,22 @@
 import { KafkatsError } from '../../base/errors.ts'
 
-/** The memory for one frame, from the moment its size is known until its request is answered. */
+/**
+ * The memory for one frame (a size-prefixed request), from the moment its size is known until the
+ * request is answered.
+ */
 export interface Allocation {
   readonly bytes: number
   /** A `waiting` allocation becomes `admitted` later. A `refused` one never does. */
   readonly state: 'admitted' | 'waiting' | 'refused'
-  /** Returns the memory to the pool, or gives up waiting for it. It must be called exactly once. */
+  /**
+   * Returns the memory to the pool, or stops waiting for it. The owner must call this exactly once.
+   */
   release(): void
 }
 
 /**
- * A connection's record with one API: `new` for its first request, `slow` if a recent request held
- * its memory for long, and otherwise `known`.
+ * A connection's history with one API: `new` for its first request, `slow` if a recent request held
+ * its memory for a long time, and otherwise `known`.
  */
 export type Standing = 'new' | 'known' | 'slow'
 
@@ -35,7 +40,10 @@ class Frame implements Allocation {
   }
 }
 
-/** Frames above each size must leave that part of the shared memory free for smaller ones. */
+/**
+ * A frame larger than `aboveBytes` must leave that `part` of the shared memory free for smaller
+ * frames.
+ */
 const LEFT_FREE = [
   { aboveBytes: 2 * 1024 * 1024, part: 1 / 4 },
   { aboveBytes: 65_536, part: 1 / 8 },
@@ -44,8 +52,9 @@ const LEFT_FREE = [
 const API_RESERVES = 8
 const API_RESERVE_PART = 1 / 128
 /**
- * New connections share three reserve keys, for Produce, Fetch and all other APIs. So they can
- * never take all reserves.
+ * The first of three reserve keys that all new connections share: one for Produce, one for Fetch
+ * and one for all other APIs. New connections can therefore never take all reserves. The value lies
+ * above every real API key.
  */
 const FIRST_KEYS = 0x10000
 /** Slow connections share one reserve key. */
@@ -54,14 +63,14 @@ const SLOW_KEY = FIRST_KEYS + 3
 /**
  * Limits the bytes of requests that the broker holds at once, over all connections
  * (`queued.max.request.bytes`). A frame is admitted as a whole, so every admitted frame can be
- * completed. Until it is admitted its socket is not read, and TCP slows its client down. Whoever
- * gets an {@link Allocation} must release it.
+ * completed. Until it is admitted its socket is not read, and TCP slows its client down. The caller
+ * must release every {@link Allocation} that it gets.
  *
  * The memory has three parts:
- * - The shared part. A frame may take at most half of what is free there, so large frames that
+ * - The shared part. A frame may take at most half of the free memory there, so large frames that
  *   arrive slowly cannot keep smaller ones out.
- * - One reserve for the oldest frame that does not fit, whatever its size. So every frame is
- *   admitted in the end.
+ * - One reserve for the oldest frame that does not fit, whatever its size. This guarantees that
+ *   every frame is eventually admitted.
  * - A few small reserves, each for one frame of one API. Without them, producers that wait for
  *   replicas could hold all the memory that the followers' fetches need.
  *
@@ -75,6 +84,7 @@ export class RequestMemoryPool {
   #bytes = 0
   /** The part of `#bytes` that is not in a reserve. */
   #inShared = 0
+  /** The frame that occupies the reserve, if any. */
   #reserve: Frame | undefined
   /** The frames that wait for admission, oldest first. */
   readonly #waiting = new Set<Frame>()
@@ -147,7 +157,7 @@ export class RequestMemoryPool {
     return frame
   }
 
-  /** Counts bytes that are in memory already. It always succeeds, even above the limit. */
+  /** Counts bytes that are already in memory. This always succeeds, even above the limit. */
   hold(bytes: number): Allocation {
     const frame = new Frame(bytes, this.#release, () => undefined)
     this.#admitted(frame)
@@ -218,7 +228,8 @@ export class RequestMemoryPool {
     else this.#inShared -= frame.bytes
     let leastBytes = Infinity
     for (const waiting of this.#waiting) {
-      // Every request ends here, so the loop must not visit thousands of frames that cannot fit.
+      // This runs at the end of every request, so it must not visit thousands of frames that cannot
+      // fit.
       if (this.#reserve !== undefined && !this.#fits(this.#leastWaitingBytes)) return
       if (this.#take(waiting)) {
         this.#endWaiting(waiting)
@@ -229,7 +240,10 @@ export class RequestMemoryPool {
   }
 }
 
-/** There is no memory for a frame and it may not wait, so its connection is closed without a response. */
+/**
+ * Thrown when there is no memory for a frame and the frame may not wait. Its connection is closed
+ * without a response.
+ */
 export class RequestRefusedError extends KafkatsError {
   constructor(bytes: number) {
     super('KAFKATS_INVALID_REQUEST', `no memory for a request of ${bytes} bytes`, {

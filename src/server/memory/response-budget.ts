@@ -1,20 +1,28 @@
+/**
+ * Limits the memory of unsent responses. It does so by pausing lanes, which are the queues in which
+ * requests wait for the event loop (server/scheduling/lanes.ts).
+ */
 import { APIS } from '../../protocol/api-keys.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from '../scheduling/lanes.ts'
 
-/** A response that its socket has not taken at once. */
+/** A response that its socket did not accept immediately. */
 export interface UnsentResponse {
   /** The memory that the response takes. Records that are sent from files take none. */
   readonly bytes: number
-  /** The lane of its request, which is paused if its responses take too much. */
+  /** The lane of the request. It is paused if its responses take too much memory. */
   readonly lane: Pick<Lane, 'pause'>
-  /** A lane to pause instead, as long as all responses stay within {@link MAX_EXCESS}. */
+  /**
+   * The lane to pause instead, as long as all responses together stay below {@link MAX_EXCESS}
+   * times the limit. See {@link laneOfGrownResponse}.
+   */
   readonly longLane?: Pick<Lane, 'pause'> | undefined
   /**
-   * Since when the response has waited for its client to read, as `performance.now()`. Undefined
-   * while it waits for the broker.
+   * Returns the time, as `performance.now()`, since which the response has waited for its client to
+   * read. Returns undefined while the response waits for the broker.
    */
   readonly unreadSince: () => number | undefined
+  /** Closes the response's connection. */
   readonly close: () => void
 }
 
@@ -33,7 +41,7 @@ const MAX_EXCESS = 3
 interface LaneResponses {
   readonly responses: Set<UnsentResponse>
   bytes: number
-  /** Ends the pause of the lane. It is set while the lane is paused. */
+  /** Ends the pause of the lane. It is undefined while the lane is not paused. */
   resume?: (() => void) | undefined
 }
 
@@ -100,8 +108,8 @@ export class ResponseBudget {
   }
 
   /**
-   * No response counts for more than half of the limit, so one slow client can get a response of
-   * any size.
+   * Returns the bytes that a response counts for. That is at most half of the limit, so that one
+   * slow client can get a response of any size.
    */
   #counted({ bytes }: UnsentResponse): number {
     return Math.min(bytes, this.#limitBytes / 2)

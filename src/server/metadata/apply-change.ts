@@ -1,3 +1,8 @@
+/**
+ * Applies a `MetadataChange` to a `MetadataImage`, which is the broker's immutable view of the
+ * cluster's metadata. Each change yields a new image that shares its unchanged maps with the old
+ * one.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   type ConfigValues,
@@ -10,7 +15,7 @@ import {
 } from '../../internal-topics/metadata/image.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/** Where an image has the settings of each type of resource. */
+/** The field of an image that holds the configs of each resource type. */
 export const RESOURCE_LAYERS = {
   topic: 'topicConfigs',
   'client-metrics': 'clientMetricsConfigs',
@@ -18,7 +23,7 @@ export const RESOURCE_LAYERS = {
 } as const
 const FIRST: PartitionImage = { leaderEpoch: 0, partitionEpoch: 0 }
 
-/** The image of a cluster of one node without any topic. */
+/** Returns the image of a single-node cluster without topics. */
 export function emptyImage(clusterId: string, nodeId: number): MetadataImage {
   return {
     clusterId,
@@ -43,16 +48,23 @@ export function emptyImage(clusterId: string, nodeId: number): MetadataImage {
 
 type AnyMap = ReadonlyMap<unknown, unknown>
 
-/** Copies of an image's maps for a list of changes: each is made once, and then changed in place until the list is done. */
+/**
+ * Copy-on-write state for a list of changes. Each map of the image is copied at most once, and the
+ * later changes of the list modify that copy in place.
+ */
 export class Copies {
-  /** By their originals, and by themselves. */
+  /** The copy of each original map. Each copy also maps to itself. */
   readonly #own = new Map<AnyMap, AnyMap>()
 
+  /** Returns the writable copy of a map, and makes it if necessary. */
   of<Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> {
     return (this.#own.get(map) ?? this.#keep(map, new Map(map))) as Map<Key, Value>
   }
 
-  /** Makes in steps the copies that a change will need: a map may have 50,000 entries. */
+  /**
+   * Makes the copies that a change will need, and yields meanwhile, because a map may have 50,000
+   * entries.
+   */
   *prepare(image: MetadataImage, change: MetadataChange): Steps<void> {
     for (const map of mapsOf(image, change)) {
       if (this.#own.has(map)) continue
@@ -68,7 +80,7 @@ export class Copies {
   }
 }
 
-/** The large maps that a change alters. */
+/** Returns the large maps that a change modifies. */
 function mapsOf(image: MetadataImage, change: MetadataChange): readonly AnyMap[] {
   const { topics, topicsById, topicConfigs } = image
   if (change.kind === 'set-client-quotas') return [image.clientQuotas]
@@ -84,8 +96,10 @@ function mapsOf(image: MetadataImage, change: MetadataChange): readonly AnyMap[]
 }
 
 /**
- * The image after a change. Throws InvalidArgumentError for one that does not fit the image.
- * @param copies shared by all changes of a list; only the image after the last one may be kept then
+ * Returns the image after a change.
+ * @param copies may be shared by all changes of a list; only the image after the last change may
+ * then be kept
+ * @throws InvalidArgumentError for a change that does not fit the image
  */
 export function applyChange(
   image: MetadataImage,
@@ -174,7 +188,10 @@ export function applyChange(
   }
 }
 
-/** The image after some quotas of an entity changed; a value of undefined removes one. */
+/**
+ * Returns the image after some quotas of an entity have changed. A value of undefined removes a
+ * quota.
+ */
 function withClientQuotas(
   image: MetadataImage,
   entity: QuotaEntity,

@@ -1,3 +1,7 @@
+/**
+ * Translates a `MetadataChange` into the KRaft records that a single node appends to its metadata
+ * log.
+ */
 import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -12,18 +16,21 @@ import {
 } from '../../internal-topics/metadata/record-version.ts'
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 
-/** The node that records are about: the only one, which holds every replica. */
+/** The single node that the records are about, which holds every replica. */
 export interface OwnNode {
   readonly nodeId: number
-  /** `directory.id` of its log directory. */
+  /** The `directory.id` of the node's log directory. */
   readonly directoryId: string
-  /** Of its registration. */
+  /** The epoch of the node's registration. */
   readonly brokerEpoch: bigint
-  /** Of metadata.version. */
+  /** The level of `metadata.version`. */
   readonly level: number
 }
 
-/** What a controller writes for a change. @param image before the change */
+/**
+ * Returns the records that a controller writes for a change.
+ * @param image the metadata before the change
+ */
 export function recordsOfChange(
   change: MetadataChange,
   image: MetadataImage,
@@ -90,7 +97,7 @@ export function recordsOfChange(
   }
 }
 
-/** A new topic; `leaderEpochs` by partition. */
+/** Returns the records that create a topic. `leaderEpochs` has one entry for each partition. */
 export function topicRecords(
   topic: {
     readonly name: string
@@ -137,10 +144,16 @@ function partitionRecord(
   }
 }
 
-/** After the frame's version, and the type and version of the record. */
+/**
+ * The byte position of `partitionId` in an encoded PartitionRecord or PartitionChangeRecord. The
+ * frame version, the record type and the record version take one byte each before it.
+ */
 export const PARTITION_ID_POSITION = 3
 
-/** The bytes of records that were made here. New partitions differ only in their numbers: thousands are copies of the first. */
+/**
+ * Encodes records that this file has made. The new partitions of a topic differ only in their
+ * numbers, so thousands of them are encoded by copying the first and patching the number.
+ */
 export function encodeOwnRecords(records: readonly MetadataRecord[], level: number): Buffer[] {
   let first: { topicId: string; leaderEpoch: number; bytes: Buffer } | undefined
   return records.map((record) => {
@@ -166,7 +179,10 @@ export function configRecords(
   }))
 }
 
-/** In this record 1 sets a flag, −1 clears it, and 0 leaves it as it is. */
+/**
+ * Returns a BrokerRegistrationChangeRecord. In its flags, 1 sets the flag, −1 clears it, and 0
+ * leaves it unchanged.
+ */
 export function registrationChange(
   { brokerId, brokerEpoch }: Pick<BrokerRegistrationChangeRecord, 'brokerEpoch' | 'brokerId'>,
   change: Partial<BrokerRegistrationChangeRecord>,

@@ -6,9 +6,12 @@ import {
 import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
 import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/** Clients see quotas, and the types of an entity, in the order of the hash tables in which Kafka keeps them. */
+/**
+ * Reproduces the order in which Kafka lists client quotas and the parts of their entities. That is
+ * the iteration order of the Java hash maps in which it keeps them, and clients can see it.
+ */
 
-/** An entity with its types in that order, whatever order a client used. */
+/** Builds an entity with its types in Kafka's order, whatever order the client used. */
 export function quotaEntity(
   parts: readonly { readonly entityType: string; readonly entityName: string | null }[],
 ): QuotaEntity {
@@ -16,7 +19,7 @@ export function quotaEntity(
   return new Map(sizedHashMapOrder([...entity], hashOfKey))
 }
 
-/** Java: `ClientQuotaEntity.hashCode`, of a map from types to names. */
+/** Computes Java's `ClientQuotaEntity.hashCode`, which hashes a map from types to names. */
 export function quotaEntityHash(entity: QuotaEntity): number {
   let hash = 31
   for (const [type, name] of entity) hash = (hash + (javaStringHash(type) ^ hashOfName(name))) | 0
@@ -24,8 +27,9 @@ export function quotaEntityHash(entity: QuotaEntity): number {
 }
 
 /**
- * Kafka: image/ClientQuotasDelta.java, whose map is made for what was there before
- * @param count of all quotas, among which these are
+ * Returns quotas in the order in which Kafka lists them. Kafka: image/ClientQuotasDelta.java, which
+ * sizes its map for the quotas that existed before.
+ * @param count the number of all quotas, of which these are a subset
  */
 export function* listedQuotas(quotas: readonly ClientQuota[], count: number): Steps<ClientQuota[]> {
   const hashes = yield* mapInSteps(quotas, ({ entity }) => quotaEntityHash(entity))
@@ -44,7 +48,8 @@ export function* listedQuotas(quotas: readonly ClientQuota[], count: number): St
 export function listedQuota({ entity, values }: ClientQuota): ClientQuota {
   return {
     entity: new Map(sizedHashMapOrder([...entity], hashOfKey)),
-    // A table of changes comes before that of the values, and decides between two of one slot.
+    // Kafka passes the values through a map of changes first, whose order decides between two keys
+    // in the same bucket.
     values: new Map(sizedHashMapOrder(hashMapOrder([...values], hashOfKey), hashOfKey)),
   }
 }

@@ -1,3 +1,7 @@
+/**
+ * Kafka's rules for validating the quotas of AlterClientQuotas, and for matching the filters of
+ * DescribeClientQuotas.
+ */
 import { isIP } from 'node:net'
 import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
 
@@ -13,9 +17,13 @@ const CLIENT_QUOTAS: Readonly<Record<string, 'LONG' | 'DOUBLE'>> = {
 }
 const IP_QUOTAS: Readonly<Record<string, 'INT'>> = { connection_creation_rate: 'INT' }
 const LARGEST = { INT: 2 ** 31 - 1, LONG: 2 ** 63 } as const
+/** The largest fractional part that still counts as an integer value. */
 const FRACTION = 1e-6
 
-/** Why quotas of an entity are refused, in Kafka's words; undefined if they are valid. */
+/**
+ * Validates changes to an entity's quotas. Returns Kafka's error message, or undefined if they are
+ * valid. A value of undefined removes a quota.
+ */
 export function clientQuotaFault(
   entity: QuotaEntity,
   values: ReadonlyMap<string, number | undefined>,
@@ -30,7 +38,7 @@ export function clientQuotaFault(
     return 'Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId'
   }
   const ip = entity.get(ENTITY.ip)
-  // A Kafka may have left the quota of a name.
+  // A removal is allowed for any host name, because Kafka may have stored a quota for one.
   const isRemoval = values.size > 0 && [...values.values()].every((value) => value === undefined)
   if (!isRemoval && typeof ip === 'string' && !isHost(ip)) {
     return `${ip} is not a valid IP or resolvable host.`
@@ -42,7 +50,10 @@ export function clientQuotaFault(
   return undefined
 }
 
-/** Names are not looked up. One that Kafka cannot resolve would keep it from applying the other quotas. */
+/**
+ * Whether the text is an IP address or `localhost`. Other host names are refused without a lookup,
+ * because a name that Kafka cannot resolve would keep it from applying the other quotas.
+ */
 function isHost(text: string): boolean {
   return isIP(text) !== 0 || text === 'localhost'
 }
@@ -61,10 +72,16 @@ function valueFault(isIp: boolean, key: string, value: number): string | undefin
   return Math.abs(value % 1) > FRACTION ? `${key} cannot be a fractional value.` : undefined
 }
 
-/** One part of a filter: an exact name, the default (null), or any name of a type (undefined). */
+/**
+ * A filter, by entity type. Each value is an exact name, null for the default entity, or undefined
+ * for any name.
+ */
 export type QuotaFilter = ReadonlyMap<string, string | null | undefined>
 
-/** @param strict whether an entity may have no type that the filter does not name */
+/**
+ * Whether a quota's entity matches a filter.
+ * @param strict whether the entity must have only the types that the filter names
+ */
 export function matchesQuota(
   { entity }: ClientQuota,
   filter: QuotaFilter,
@@ -78,6 +95,6 @@ export function matchesQuota(
 
 export const isQuotaEntityType = (type: string): boolean => ENTITY_TYPES.includes(type)
 
-/** Whether a filter names an address beside a user or a client. */
+/** Whether a filter names an IP address together with a user or a client id. */
 export const mixesIp = (filter: QuotaFilter): boolean =>
   filter.has(ENTITY.ip) && (filter.has(ENTITY.user) || filter.has(ENTITY.clientId))

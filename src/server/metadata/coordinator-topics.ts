@@ -1,3 +1,7 @@
+/**
+ * Infers the partition count of a topic from the logs in a log directory, when there is no metadata
+ * that gives it.
+ */
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { isDataError } from '../../base/machine-failure.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
@@ -6,15 +10,19 @@ import { coordinatorPartition } from '../../internal-topics/coordinator-partitio
 
 /** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */
 const USUAL_COUNT = 50
-/** More partitions are not looked for. */
+/** The highest partition count that is tried. */
 const MAX_COUNT = 10_000
-/** Of each partition; a few tell enough. */
+/** The number of keys that are sampled from each partition. */
 const KEYS = 100
 
 /**
- * How many partitions a topic has of which a directory may hold only some, as that of one node of a larger cluster. The coordinators
- * find a group by its name and this number, and the names that the partitions hold tell it. Of other topics, and without a
- * name, nothing is known but the greatest partition.
+ * Infers the partition count of a topic of which the log directory may hold only some partitions,
+ * as one node of a larger cluster does.
+ *
+ * The coordinators place a group or a transactional id by its hash modulo the partition count. For
+ * their two topics, the result is therefore a count that puts every sampled key into the partition
+ * where it was found. For other topics, or if no key is found or no count fits, it is the highest
+ * partition plus one.
  */
 export function partitionCountOf(topic: string, logs: Pick<LogManager, 'logs'>): number {
   const own = [...logs.logs.values()].filter((each) => each.topic === topic)
@@ -34,7 +42,7 @@ export function partitionCountOf(topic: string, logs: Pick<LogManager, 'logs'>):
   return known
 }
 
-/** Some names of groups or transactional ids, up to the first damage. */
+/** Samples the group ids or transactional ids in a partition, up to the first damage. */
 function keysOf({ topic, log }: ManagedLog): readonly string[] {
   const keys = new Set<string>()
   try {

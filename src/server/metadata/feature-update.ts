@@ -1,3 +1,7 @@
+/**
+ * Validates the updates of an UpdateFeatures request by Kafka's rules, and turns them into metadata
+ * changes.
+ */
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   changesRecords,
@@ -19,7 +23,10 @@ export interface FeatureUpdate {
 }
 
 const MIN_INSYNC_REPLICAS = 'min.insync.replicas'
-/** Of metadata.version. The first is Kafka's rule. The Kafka of an earlier level does not know the others, and would not start. */
+/**
+ * The level of `metadata.version` that each feature level needs. The first entry is Kafka's rule. A
+ * Kafka of an earlier level does not know the other features, and would not start with them.
+ */
 const NEEDED_LEVELS = new Map<string, number>([
   [`${ELR_FEATURE}=1`, RECORD_LEVELS.eligibleReplicas],
   ['streams.version=1', RECORD_LEVELS.streamsGroups],
@@ -27,9 +34,10 @@ const NEEDED_LEVELS = new Map<string, number>([
 ])
 
 /**
- * Checks updates of features as a whole.
- * @param minInsyncReplicas `min.insync.replicas` of the broker, which the cluster gets with eligible leader replicas
- * @returns the changes to apply, or why the updates are refused, in Kafka's words
+ * Validates feature updates together, so that one invalid update refuses all.
+ * @param minInsyncReplicas the broker's `min.insync.replicas`, which becomes the cluster's value
+ * when eligible leader replicas are enabled
+ * @returns the changes to apply, or Kafka's error message
  */
 export function featureChanges(
   updates: readonly FeatureUpdate[],
@@ -99,7 +107,10 @@ function downgradeFault(current: number, level: number, upgradeType: number): st
   return `Invalid metadata.version ${level}. ${reason}`
 }
 
-/** With eligible leader replicas `min.insync.replicas` is a setting of the whole cluster. */
+/**
+ * Returns the changes that make `min.insync.replicas` a cluster-wide setting, as eligible leader
+ * replicas require.
+ */
 function elrSafety(image: MetadataImage, minInsyncReplicas: string): readonly MetadataChange[] {
   const configure = (name: string, value: string | undefined): MetadataChange => ({
     kind: 'configure',

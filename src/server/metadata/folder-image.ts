@@ -1,3 +1,8 @@
+/**
+ * Derives topics from the partition directories of a log directory that has no metadata log. A
+ * read-only broker serves the result from memory, and a writable one begins its new metadata log
+ * with it.
+ */
 import { join } from 'node:path'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../base/errors.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
@@ -31,17 +36,23 @@ import { MAX_PARTITION } from '../../internal-topics/placement/taken-in.ts'
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const PRODUCER_ID_BLOCK = 1000n
 
-/** A topic as its directories describe it. */
+/** A topic as its partition directories describe it. */
 export interface FolderTopic {
   readonly name: string
   readonly topicId: string
-  /** The latest epoch of each partition's log, −1 for none; 0 … the greatest number that has a directory. */
+  /**
+   * The latest leader epoch in each partition's log, or −1 if it has none. The index is the
+   * partition, and partitions without a directory are included.
+   */
   readonly leaderEpochs: readonly number[]
   /** See {@link carefulConfig}. */
   readonly configs: ConfigValues
 }
 
-/** Settings of a topic whose own are unknown: retention deletes nothing, and the cleaner works only where it did before. */
+/**
+ * Returns safe configs for a topic whose real configs are unknown: retention deletes nothing, and
+ * the topic is compacted only if it is known to have been compacted before.
+ */
 export function carefulConfig(compaction: Compaction | undefined): ConfigValues {
   return compaction !== undefined && compaction.isGuess !== true
     ? new Map([['cleanup.policy', compaction.policy]])
@@ -51,16 +62,17 @@ export function carefulConfig(compaction: Compaction | undefined): ConfigValues 
       ])
 }
 
-/** What the partition directories of a log directory hold of the metadata that a missing metadata log lacks. */
+/** The metadata that can be derived from the partition directories of a log directory. */
 export interface FolderTopics {
   readonly topics: readonly FolderTopic[]
-  /** Above every producer id in their logs, at the start of a block. */
+  /** The start of the first block of producer ids above every id in the logs. */
   readonly nextProducerId: bigint
 }
 
 /**
- * The topics of the partition directories, for a root without a metadata log; changes nothing. Where directories contradict each
- * other, the first one counts: a mount serves what it can.
+ * Builds an image from the partition directories, for a read-only broker, and changes nothing.
+ * Where directories contradict each other, the first one wins, so that the broker serves as much as
+ * it can.
  */
 export function imageOfFolders(logs: BrokerLogs, fs: FileSystem): MetadataImage {
   let image = emptyImage(randomUuid(), 1)
@@ -77,8 +89,9 @@ export function imageOfFolders(logs: BrokerLogs, fs: FileSystem): MetadataImage 
 }
 
 /**
- * Makes topics of partition directories that no metadata log knows. A directory without an id gets that of its topic, because a
- * broker sets directories aside whose id is not the topic's.
+ * Makes topics of partition directories that no metadata log describes. It writes the topic's id
+ * into each directory that has none, because a broker renames a directory to `-stray` if its id is
+ * not the topic's.
  * @throws InvalidArgumentError for directories that contradict each other
  */
 export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
@@ -90,7 +103,8 @@ export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem):
   ).values()) {
     ensureTopicName(logs.root, name, leaderEpochs.length)
     for (const dir of withoutId) {
-      // Its partition is offline: nothing is written outside of the log directory.
+      // A partition whose directory is a symbolic link is offline, and nothing may be written
+      // outside the log directory.
       if (fs.stat(dir)?.isSymbolicLink === true) continue
       writePartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME), { version: 0, topicId })
     }
@@ -104,18 +118,20 @@ interface FoundTopic {
   readonly name: string
   topicId: string | undefined
   readonly leaderEpochs: number[]
-  /** Directories without an id. */
+  /** The topic's partition directories that have no topic id. */
   readonly withoutId: string[]
 }
 
 /**
- * Checks that the partition directories of a root can become topics, by their names and ids alone; changes nothing.
- * @throws CorruptCheckpointError for two topics with one id, InvalidArgumentError as {@link adoptFolders}
+ * Checks, from their names and topic ids alone, that the partition directories of a log directory
+ * can become topics. Changes nothing.
+ * @throws CorruptCheckpointError for two topics with one id, and InvalidArgumentError as
+ * {@link adoptPartitionDirs} does
  */
 export function ensureAdoptable(fs: FileSystem, root: string): void {
   if (fs.stat(root)?.isDirectory !== true) return
   const topics = new FoundTopics(root)
-  /** One of each topic. */
+  /** One directory of each topic, for the error message. */
   const folders = new Map<string, string>()
   for (const folder of fs.list(root)) {
     const parsed = parsePartitionFolder(folder)
@@ -168,6 +184,7 @@ function topicIdOf(fs: FileSystem, dir: string): string | undefined {
 class FoundTopics {
   readonly byName = new Map<string, FoundTopic>()
   readonly #root: string
+  /** Whether the first of two contradictory directories wins, or the second causes an error. */
   readonly #contradictions: 'first' | 'refused'
 
   constructor(root: string, contradictions: 'first' | 'refused' = 'refused') {
@@ -223,7 +240,10 @@ function topicsIn(
   return found.byName
 }
 
-/** The first block of producer ids above all that the logs, and the transactions in them, name; 0 if there are none. */
+/**
+ * Returns the start of the first block of producer ids above every id in the producer state of the
+ * logs and in `__transaction_state`, or 0 if there is no id.
+ */
 export function producerIdAbove(logs: LogManager): bigint {
   let greatest = -1n
   for (const { topic, log } of logs.logs.values()) {

@@ -57,32 +57,49 @@ import {
 } from '../../internal-topics/metadata/record-version.ts'
 
 export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
-  /** Milliseconds since 1970. */
+  /** Returns the time in milliseconds since 1970. */
   readonly now?: (() => bigint) | undefined
-  /** The opening is tried in memory: the image is that of the log as it was found. */
+  /**
+   * Whether this is a trial, which rehearses the opening in memory (storage/opening/trial.ts). The
+   * image is then that of the log as it was found.
+   */
   readonly isTrial?: boolean | undefined
-  /** From the trial of a start, which has kept a backup of a torn end. */
+  /**
+   * The permit to cut a torn end (storage/opening/permit.ts). It comes from the trial of a start,
+   * which has backed up that end.
+   */
   readonly permit?: Permit | undefined
-  /** Asked for the topics that a directory without metadata begins with. */
+  /**
+   * Returns the topics with which a new metadata log begins. It is called only for a directory that
+   * has no metadata yet.
+   */
   readonly folders?: (() => FolderTopics) | undefined
   /** The broker's `min.insync.replicas`, which a new metadata log stores for the cluster. */
   readonly minInsyncReplicas?: string | undefined
-  /** No broker is being started, so the registration keeps the listeners by which `wasRunByKafka` tells who ran the directory last. */
+  /**
+   * Whether the new registration keeps the listeners of the previous one. Callers that do not start
+   * a broker set this, because `wasRunByKafka` tells from those listeners whether Kafka ran the
+   * directory last.
+   */
   readonly keepsListeners?: boolean | undefined
-  /** Of the metadata log's directory. */
+  /** How the metadata log's directory is locked. */
   readonly lock?: LogOptions['lock']
 }
 
-/** The name of the transactions of this broker. */
+/** The name that this broker gives its metadata transactions. */
 const OWN_TRANSACTION = 'kafkats'
 
-/** Who waits for the disk: the caller, or other threads between its steps. */
+/**
+ * How a write is synced: `at once` blocks the calling thread, and `aside` syncs in a background
+ * thread while the caller's generator yields.
+ */
 type Syncs = 'at once' | 'aside'
 
 /**
- * Keeps the metadata of a cluster of one node in a KRaft metadata log: a Kafka of the same node id that is started on the
- * directory afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and leads
- * every partition in a new leader epoch, and closing gives them up. The caller has the log directory's lock.
+ * Keeps the metadata of a single-node cluster in a KRaft metadata log. A Kafka with the same node
+ * id that is later started on the directory has the same topics, and vice versa. Each opening
+ * starts a new epoch of the log, and makes the node the leader of every partition in a new leader
+ * epoch. Closing resigns from all partitions. The caller must hold the log directory's lock.
  *
  * Kafka: raft/KafkaRaftClient.java, controller/QuorumController.java
  */
@@ -93,14 +110,24 @@ export class KraftMetadataStore implements FallibleStore {
   readonly #now: () => bigint
   #node: OwnNode
   #image: MetadataImage
-  /** Of the write that is under way, once it has appended one. */
+  /**
+   * The last batch of the write in progress; undefined until that has appended one, and between
+   * writes.
+   */
   #lastBatch: { readonly isInTransaction: boolean } | undefined
-  /** Of the image, while a change is under way. */
+  /**
+   * The last offset that the image reflects. It is set only while a change is being written, when
+   * the log is ahead of the image.
+   */
   #lastOffset: bigint | undefined
-  /** Where a batch begins whose sync has failed, until it is cut off. */
+  /** The segment and the byte position of a batch whose sync failed, until the batch is cut off. */
   #refused: { readonly path: string; readonly size: number } | undefined
+  /** The size of the last batch whose sync failed. */
   #refusedBytes = 0
-  /** Changes whose write is under way or has failed. The log may have records of them, and the image has none. */
+  /**
+   * The number of changes whose write is in progress or has failed. The log may have their records,
+   * but the image does not reflect them.
+   */
   #unfinishedChanges = 0
   #isClosed = false
 
@@ -121,15 +148,18 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Opens the metadata log of an existing log directory. A directory without one gets one, with the topics of its partition
-   * directories if {@link KraftMetadataStoreOptions.folders} returns any.
+   * Opens the metadata log of an existing log directory. If there is none, it is created, with the
+   * topics that {@link KraftMetadataStoreOptions.deriveTopics} returns.
    * @throws KafkatsError as {@link planMetadata}, before anything is changed
    */
   static open(root: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
     return runToCompletion(KraftMetadataStore.openInSteps(root, options))
   }
 
-  /** {@link open} in short steps, which must be done to their end. */
+  /**
+   * Does the work of {@link open} as a generator that yields often. The caller must run it to
+   * completion.
+   */
   static *openInSteps(
     root: string,
     options: KraftMetadataStoreOptions = {},
@@ -142,7 +172,8 @@ export class KraftMetadataStore implements FallibleStore {
       known,
     })
     const state = found?.state ?? new MetadataState()
-    // In the order of kafka-storage: a directory with meta.properties counts as formatted.
+    // The files are written in the order of `kafka-storage format`, because a directory with
+    // `meta.properties` counts as formatted.
     if (bootstrap !== undefined) writeBootstrap(fs, root, bootstrap, now())
     if (writesIdentity) {
       writeMetaProperties(fs, join(root, META_PROPERTIES_NAME), identity, Number(now()))
@@ -199,12 +230,18 @@ export class KraftMetadataStore implements FallibleStore {
     return this.#log
   }
 
-  /** False after a failure that leaves the log unusable until it is opened again. */
+  /**
+   * Whether the store can be written. It is false after closing, and after a failure that leaves
+   * the log unusable until it is reopened.
+   */
   get isOpen(): boolean {
     return this.#log.isOpen && !this.#isClosed
   }
 
-  /** Of this opening's registration; a clean stop leaves it in the marker, so that a broker knows it was clean. */
+  /**
+   * The broker epoch of this opening's registration. A clean stop writes it into the clean shutdown
+   * marker, from which the next broker knows that the stop was clean.
+   */
   get brokerEpoch(): bigint {
     return this.#node.brokerEpoch
   }
@@ -261,7 +298,10 @@ export class KraftMetadataStore implements FallibleStore {
     this.#image = next
   }
 
-  /** Records a controlled shutdown and closes the log. A change that is under way counts if all of it is written. */
+  /**
+   * Records a controlled shutdown and closes the log. A change in progress takes effect if all its
+   * records are already written.
+   */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -282,7 +322,8 @@ export class KraftMetadataStore implements FallibleStore {
 
   cutRefused(): void {
     const refused = this.#refused
-    // A shorter one is still being copied back.
+    // A segment that is missing or too short is still being copied back into the directory, so it
+    // cannot be cut yet.
     if (refused === undefined || (this.#fs.stat(refused.path)?.size ?? -1) < refused.size) return
     closeAfter(this.#fs.open(refused.path, 'read-write'), (file) => {
       file.truncate(refused.size)
@@ -290,7 +331,7 @@ export class KraftMetadataStore implements FallibleStore {
     })
   }
 
-  /** Leaves everything as a crash would. */
+  /** Closes the log without writing anything, and leaves the files as a crash would. */
   abandon(): void {
     this.#isClosed = true
     this.#log.abandon()
@@ -309,8 +350,8 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Registers the node and makes it lead every partition of `state` in a new epoch. A new registration is fenced, so the node
-   * first gives up the partitions that it still leads.
+   * Registers the node, and makes it the leader of every partition of `state` in a new epoch. A new
+   * registration is fenced, so the node first resigns from the partitions that it still leads.
    */
   *#lead(state: MetadataState, endPoints: RegisterBrokerRecord['endPoints']): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
@@ -343,11 +384,13 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Gives up every partition, and then fences the node. If Kafka 4.2 or 4.4 finds a fenced leader at its start, it may load its
-   * coordinators twice, and give groups wrong offsets in between.
+   * Resigns from every partition, and then fences the node. The order matters: if Kafka 4.2 or 4.4
+   * finds a fenced leader at its start, it may load its coordinators twice, and give groups wrong
+   * offsets in between.
    */
   #shutDown(): void {
-    // A record for a topic that the log has deleted would make the log unreadable.
+    // The image may be behind the log, so read it again: a resignation for a topic that the log has
+    // deleted would make the log unreadable.
     if (this.#unfinishedChanges > 0) {
       this.#log.ensureInPlace()
       this.#readBack()
@@ -369,7 +412,10 @@ export class KraftMetadataStore implements FallibleStore {
     return { type: 'ProducerIdsRecord', value: { brokerId, brokerEpoch, nextProducerId } }
   }
 
-  /** What was written is read back: the image of this opening is that of the next one. */
+  /**
+   * Rebuilds the image from the log on disk, so that it is the same image that the next opening
+   * will see.
+   */
   #readBack(): void {
     const root = dirname(this.#log.dir)
     const written = readMetadataLog(this.#fs, root)
@@ -382,12 +428,15 @@ export class KraftMetadataStore implements FallibleStore {
     this.#image = imageOfLog(log, clusterId, nodeId)
   }
 
-  /** Appends records so that they count all or not at all. */
+  /** Appends records atomically, in a metadata transaction if they need one. */
   #write(values: readonly Buffer[], transaction: string): void {
     runToCompletion(this.#writeInSteps(values, transaction, 'at once'))
   }
 
-  /** Appends records of which each may count without the later ones, so that they need no transaction. */
+  /**
+   * Appends records without a transaction. Each record must be valid even if the later ones are
+   * lost.
+   */
   *#writeEach(...parts: readonly Iterable<Buffer>[]): Steps<void> {
     const values: Buffer[] = []
     for (const part of parts) {
@@ -425,7 +474,10 @@ export class KraftMetadataStore implements FallibleStore {
     }
   }
 
-  /** Makes the last batch durable, or cuts it off: after a failed sync it can still be read, but may never reach the disk. */
+  /**
+   * Makes the last batch durable, or else cuts it off. After a failed sync the batch can still be
+   * read, but may never reach the disk.
+   */
   *#sync(batch: Buffer, syncs: Syncs): Steps<void> {
     const { logPath, size } = this.#log.segments.at(-1) ?? assert.fail('a log has a segment')
     try {
@@ -445,13 +497,21 @@ export class KraftMetadataStore implements FallibleStore {
     }
   }
 
-  /** Asks first: a batch that is refused after it went into a moved directory would count when that is back. */
+  /**
+   * Appends a batch after checking that the log's directory has not been moved. The check comes
+   * first, because a batch that was written into a moved directory and then reported as failed
+   * would take effect when the directory is moved back.
+   */
   #appendInPlace(batch: Buffer): void {
     this.#log.ensureInPlace()
     this.#log.appendAsFollower(batch)
   }
 
-  /** What is written next must not follow a batch that is not durable, nor become part of a transaction that never ends. */
+  /**
+   * Cleans up after an interrupted write, by syncing its last batch and aborting its transaction.
+   * The next write must neither follow a batch that is not durable, nor become part of a
+   * transaction that never ends.
+   */
   #endWrite(): void {
     const last = this.#lastBatch
     this.#lastBatch = undefined
@@ -464,7 +524,10 @@ export class KraftMetadataStore implements FallibleStore {
     this.#appendBatch(metadataBatch(this.#place(), values))
   }
 
-  /** Each batch is durable before the next is written, so that a valid batch after an unsound one always means damage. */
+  /**
+   * Appends and syncs a batch. Each batch is durable before the next is written, so a valid batch
+   * after an invalid one always means damage, and never a crash.
+   */
   #appendBatch(batch: Buffer): void {
     this.#appendInPlace(batch)
     runToCompletion(this.#sync(batch, 'at once'))
@@ -475,7 +538,10 @@ export class KraftMetadataStore implements FallibleStore {
   }
 }
 
-/** With the feature for eligible leaders, a controller sets this for the cluster at its first start. */
+/**
+ * Returns the record that sets `min.insync.replicas` for the cluster. A controller writes it at its
+ * first start if eligible leader replicas are enabled.
+ */
 function minIsrRecords(value = '1'): MetadataRecord[] {
   return [...configRecords(RESOURCE_TYPES.broker, '', new Map([['min.insync.replicas', value]]))]
 }

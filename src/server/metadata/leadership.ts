@@ -1,5 +1,6 @@
 /**
- * The records with which the only node of a cluster gives up its partitions and leads them again.
+ * Builds the PartitionChangeRecords with which the only node of a cluster resigns as the leader of
+ * its partitions, and is elected again.
  *
  * Kafka: controller/ReplicationControlManager.java, PartitionChangeBuilder.java
  */
@@ -22,7 +23,7 @@ const NO_LEADER = -1
 const NO_RECOVERY_CHANGE = -1
 const TOPIC_ID_POSITION = PARTITION_ID_POSITION + 4
 
-/** The encoded records that leave every partition of a running node without a leader. */
+/** Yields the encoded records that leave every partition without a leader at a clean shutdown. */
 export function* shutdownResignations(image: MetadataImage): Generator<Buffer, void, void> {
   const { nodeId, features } = image
   // The records differ only in their ids, and copying takes a fraction of the time of encoding.
@@ -37,7 +38,9 @@ export function* shutdownResignations(image: MetadataImage): Generator<Buffer, v
   }
 }
 
-/** The encoded records that take the partitions from a node that has ended without giving them up. */
+/**
+ * Yields the encoded resignations that are missing because the node stopped without writing them.
+ */
 export function* lateResignations(
   state: MetadataState,
   { nodeId, level }: OwnNode,
@@ -49,7 +52,10 @@ export function* lateResignations(
   }
 }
 
-/** The encoded records that make the node lead every partition. @param state before its {@link lateResignations} */
+/**
+ * Yields the encoded records that make the node the leader of every partition.
+ * @param state the metadata before the {@link lateResignations} are applied
+ */
 export function* elections(state: MetadataState, node: OwnNode): Generator<Buffer, void, void> {
   for (const { topicId, partitions } of state.topics.values()) {
     for (const [id, found] of partitions) {
@@ -62,7 +68,10 @@ export function* elections(state: MetadataState, node: OwnNode): Generator<Buffe
   }
 }
 
-/** Without eligible leader replicas the node stays in the ISR, because nothing else remembers that it may lead again. */
+/**
+ * Builds the record that leaves a partition without a leader. Without eligible leader replicas the
+ * node stays in the ISR, because nothing else records that it may lead again.
+ */
 function resignation(
   topicId: string,
   partitionId: number,

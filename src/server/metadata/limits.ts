@@ -10,28 +10,45 @@ import { isServed } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { RESOURCE_LAYERS } from './apply-change.ts'
 
-/** Of users, of client quotas, and of groups with settings: a change copies the list of all. */
+/**
+ * The maximum number of SCRAM users, of quota entities, and of groups with configs, each. A change
+ * copies the whole map of them.
+ */
 const MAX_ENTRIES = 50_000
-/** Of all groups together. The record of each repeats the group's id. */
+/**
+ * The maximum number of configs of all groups together. The record of each repeats the group's id.
+ */
 const MAX_GROUP_SETTINGS = 100_000
-/** Their values are lists of any length. */
+/** The maximum number of client metrics subscriptions, whose values are lists of any length. */
 const MAX_SUBSCRIPTIONS = 1000
-/** Of the cluster, and of the node. Unknown ones are kept, as in Kafka; each of their records copies them all. */
+/**
+ * The maximum number of dynamic broker configs, for the cluster and for the node each. Unknown
+ * configs are kept, as in Kafka, and applying each record copies them all.
+ */
 const MAX_BROKER_SETTINGS = 500
-/** Of their names and values together. */
+/** The maximum total length of the names and values of those broker configs. */
 const MAX_BROKER_CHARS = 1024 * 1024
-/** A shorter value takes less memory than its place in a map. */
+/**
+ * The length above which a config value counts as long. A shorter value takes less memory than its
+ * entry in a map.
+ */
 const LONG_VALUE_CHARS = 64
-/** Of the long values of all topics, groups and subscriptions. */
+/** The maximum total length of the long values of all topics, groups and subscriptions. */
 const MAX_VALUE_CHARS = 16 * 1024 * 1024
-/** A fetch goes through the batches between two entries in one step. */
+/**
+ * The maximum `index.interval.bytes`. A fetch scans the batches between two index entries without
+ * yielding to the event loop.
+ */
 const MAX_INDEX_INTERVAL_BYTES = 1024 * 1024
-/** An open log takes a third of it. The rest is for requests and groups, and for the collector. */
+/**
+ * The heap budget per partition. An open log uses a third of it, and the rest is for requests,
+ * groups and the garbage collector.
+ */
 const HEAP_BYTES_PER_PARTITION = 40_000
 
 /**
- * Refuses changes of clients that would let the metadata outgrow the memory. Kafka has no such limits. What exists can always be
- * changed or removed.
+ * Refuses changes by clients that would let the metadata outgrow the memory. Kafka has no such
+ * limits. Existing entries can always be changed or removed.
  * @throws PolicyViolationError
  */
 export function checkLimits(image: MetadataImage, changes: readonly MetadataChange[]): void {
@@ -104,7 +121,8 @@ function checkBrokerValues(
   changes: ReadonlyMap<string, string | undefined>,
 ): void {
   for (const [name, value = ''] of changes) {
-    // Each topic that is described repeats it.
+    // A supported broker config may not be long, because DescribeConfigs repeats its value for each
+    // topic.
     if (!isServed(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name)) continue
     throw new PolicyViolationError(
       `the value of ${name} has more than ${LONG_VALUE_CHARS} characters`,
@@ -124,7 +142,10 @@ function checkBrokerValues(
   )
 }
 
-/** Looks at all settings only if changes add to the long values, which few do. */
+/**
+ * Enforces {@link MAX_VALUE_CHARS}. All configs are summed only if the changes add to the long
+ * values, which is rare.
+ */
 function checkValues(image: MetadataImage, changes: readonly MetadataChange[]): void {
   let chars = 0
   for (const change of changes) {

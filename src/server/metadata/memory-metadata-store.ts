@@ -6,7 +6,10 @@ import type {
 } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
-/** Metadata that lives as long as the process: for a read-only mount. */
+/**
+ * A metadata store that writes nothing, for a read-only broker. Its changes last only as long as
+ * the process.
+ */
 export class MemoryMetadataStore implements MetadataStore {
   #image: MetadataImage
 

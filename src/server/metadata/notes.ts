@@ -1,3 +1,7 @@
+/**
+ * Builds the notes that a starting broker gives its operator about the metadata and the side files
+ * (indexes, snapshots and checkpoints) of a log directory. Each note is one sentence.
+ */
 import { join } from 'node:path'
 import {
   type BrokerLogs,
@@ -13,14 +17,17 @@ import type {
   ReadableMetadata,
 } from '../../internal-topics/metadata/read-metadata-image.ts'
 
-/** What a mount has to do without in the metadata, one sentence each. */
+/** Returns notes on the damaged metadata that a read-only broker has to do without. */
 export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readonly string[] {
   if (error === undefined) return notes
   const why = `the metadata log cannot be read, so topics come from the directory names and have default configs: ${error.message}`
   return [...notes, why]
 }
 
-/** What an operator should know of the metadata of a directory, one sentence each. */
+/**
+ * Returns notes on metadata that the broker does not apply: records of a newer Kafka, ACLs without
+ * an authorizer, or metadata that was in ZooKeeper.
+ */
 export function metadataNotes(
   fs: FileSystem,
   root: string,
@@ -45,7 +52,7 @@ export function metadataNotes(
   ]
 }
 
-/** What a mount has to do without, because a file beside the logs cannot be read, one sentence each. */
+/** Returns a note for each side file that a read-only broker cannot read and therefore ignores. */
 export function sideFileNotes(fs: FileSystem, logs: BrokerLogs): readonly string[] {
   const damaged = [
     ...logs.directories.flatMap(({ path }) => damagedRootFiles(fs, path)),

@@ -1,3 +1,4 @@
+/** Opens the `Log` of `__cluster_metadata-0` for a node that is its own controller. */
 import { join } from 'node:path'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
@@ -17,15 +18,20 @@ import {
 
 const MAX_OPEN_FILES = 16
 
-/** The epoch in which a log is opened next. If its first batch never became durable, its epoch is still unused. */
+/**
+ * Returns the KRaft epoch in which the metadata log is opened next. If the log's first batch never
+ * became durable, the stored epoch is still unused and is taken again.
+ */
 export function nextEpoch(found: MetadataLog | undefined): number {
   const reached = Math.max(found?.quorumState?.leaderEpoch ?? 0, found?.lastEpoch ?? 0)
   return found?.endOffset === 0n && reached > 0 ? reached : reached + 1
 }
 
 /**
- * Opens the metadata log of a log directory for writing. Without a permit it is tried in memory first, and may lose only a torn end.
- * @param found what `readMetadataLog` has returned
+ * Opens the metadata log of a log directory for writing. `options.permit` says which cuts recovery
+ * may make (storage/opening/permit.ts). Without it, the opening is first tried in memory, and may
+ * remove only a torn end.
+ * @param found the result of `readMetadataLog`
  */
 export function* openMetadataLog(
   fs: FileSystem,
@@ -35,11 +41,11 @@ export function* openMetadataLog(
 ): Steps<Log> {
   const dir = join(root, METADATA_FOLDER)
   const opening = {
-    // It frees the blocks of a large segment in the background.
+    // The pool frees the blocks of a large deleted segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,
     permit: options.permit,
-    // `readMetadataLog` has looked for lost offsets.
+    // `readMetadataLog` has already checked for lost offsets.
     ignoresLostOffsets: true,
     cleanShutdown: false, // as Kafka: it is read anyway
     config: {
@@ -49,7 +55,7 @@ export function* openMetadataLog(
     },
     now: options.now,
     lock: options.lock,
-    // Who waits for a sync learns of its failure.
+    // A failed sync needs no callback, because the caller that waits for the sync gets the error.
     backgroundSync: { run: (job) => job(), onFailure: () => undefined },
   } satisfies LogOptions & typeof options
   const log = yield* openWithConsent(dir, opening, Log.openInSteps, 'header')

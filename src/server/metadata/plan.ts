@@ -1,3 +1,8 @@
+/**
+ * Decides how a single node opens the metadata of its log directory for writing: its ids, its
+ * `metadata.version`, and the bootstrap records of a new log.
+ * server/metadata/kraft-metadata-store.ts carries the plan out.
+ */
 import { join } from 'node:path'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
 import { randomUuid } from '../../base/bytes/uuid.ts'
@@ -28,45 +33,55 @@ import {
 } from '../../internal-topics/metadata/releases.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
-/** Kafka 3.0 to 3.2 named no level in the log. Kafka: MetadataVersion.java, 3.0-IV1 */
+/**
+ * The `metadata.version` level of a log that names none, as those of Kafka 3.0 to 3.2 do. Kafka:
+ * MetadataVersion.java, 3.0-IV1
+ */
 const UNNAMED_LEVEL = 1
 const REBUILD = advice`${kafkats('reindex')} writes it again from the metadata log`
 
-/** Which node of which cluster a log directory belongs to. */
+/** The ids in a log directory's `meta.properties`. */
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
 }
 
-/** What a writable opening of a log directory's metadata finds and decides. */
+/** The state that {@link planMetadata} found, and its decisions. */
 export interface MetadataPlan {
-  /** Undefined without a metadata log. */
+  /** The existing metadata log, or undefined if there is none. */
   readonly found: MetadataLog | undefined
   readonly identity: Identity
-  /** `meta.properties` is missing, or lacks an id. */
+  /** Whether `meta.properties` must be written, because it is missing or lacks the directory id. */
   readonly writesIdentity: boolean
-  /** The records with which the log begins; undefined for a log that has begun. */
+  /**
+   * The bootstrap records that must be written first; undefined if the log is already bootstrapped.
+   */
   readonly bootstrap: Bootstrap | undefined
-  /** Of metadata.version. */
+  /** The level of `metadata.version`. */
   readonly level: number
 }
 
 export interface MetadataPlanOptions {
   readonly fs?: FileSystem | undefined
-  /** What `readMetadataLog` has returned for the root, which has not changed since. An opening that is no trial uses it up. */
+  /**
+   * The result of `readMetadataLog`, if the caller has it and the directory has not changed since.
+   * A real opening modifies it, so it can be reused only after a trial in memory.
+   */
   readonly known?: { readonly log: MetadataLog | undefined } | undefined
-  /** Of a new directory, 1 by default; another directory must belong to it. */
+  /** The node id of a new directory, by default 1. An existing directory must already have it. */
   readonly nodeId?: number | undefined
-  /** Of a new directory; a random one by default. */
+  /** The cluster id of a new directory, by default a random one. */
   readonly clusterId?: string | undefined
-  /** The level of metadata.version of a new directory; default: the newest. */
+  /** The `metadata.version` level of a new directory, by default the newest. */
   readonly level?: number | undefined
 }
 
 /**
- * Makes every check that a writable opening needs, and changes nothing: a directory that is refused keeps every byte.
- * @throws KafkatsError for metadata that is damaged, of a newer Kafka, of a cluster with ZooKeeper or of several nodes
+ * Makes every check that opening the metadata for writing needs. It changes nothing, so a refused
+ * directory is left intact.
+ * @throws KafkatsError for metadata that is damaged, or that belongs to a newer Kafka, to a cluster
+ * with ZooKeeper or to several nodes
  */
 export function planMetadata(root: string, options: MetadataPlanOptions = {}): MetadataPlan {
   const fs = options.fs ?? diskFileSystem
@@ -76,7 +91,8 @@ export function planMetadata(root: string, options: MetadataPlanOptions = {}): M
   const reached = found === undefined ? undefined : levelOf(found)
   const bootstrap = reached === undefined ? bootstrapFor(fs, root, found, options) : undefined
   const level = reached ?? bootstrap?.level ?? NEWEST_LEVEL
-  // The level first: it names the release, an unknown record does not.
+  // The level is checked first, because its error can name the Kafka release, while that of an
+  // unknown record cannot.
   ensureWritableLevel(level, found?.dir ?? root)
   found?.newerRecords.ensureNone(found.dir)
   if (options.level !== undefined && options.level !== level) {
@@ -89,7 +105,9 @@ export function planMetadata(root: string, options: MetadataPlanOptions = {}): M
   return { found, identity, writesIdentity, bootstrap, level }
 }
 
-/** The level that a metadata log has reached; undefined for one that has not begun. */
+/**
+ * Returns the `metadata.version` level of a log, or undefined if the log is not bootstrapped yet.
+ */
 function levelOf({ state }: MetadataLog): number | undefined {
   const hasBegun = state.brokers.size > 0 || state.topics.size > 0
   return state.features.get(METADATA_VERSION_FEATURE) ?? (hasBegun ? UNNAMED_LEVEL : undefined)
@@ -159,7 +177,10 @@ function identityOf(
   }
 }
 
-/** A log that other nodes take part in must not be continued without them. */
+/**
+ * Refuses a metadata log that has other voters or replicas on other brokers, because it must not be
+ * continued without them.
+ */
 function ensureSingleNode({ dir, voters, state }: MetadataLog, nodeId: number): void {
   const others = voters.filter((id) => id !== nodeId)
   const brokers = [...state.replicaBrokers()].filter((id) => id !== nodeId)

@@ -1,4 +1,7 @@
-/** Enters logs that come from elsewhere into the metadata of a single node. */
+/**
+ * Registers logs that were copied into a log directory, as by `kafkats adopt`, in the metadata of a
+ * single node.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
@@ -14,15 +17,18 @@ import { producerIdAbove } from './folder-image.ts'
 export interface ArrivingTopic {
   readonly topic: string
   readonly topicId: string
-  /** They are added to those of an existing topic. */
+  /** The topic's configs. If the topic exists, they are added to its own. */
   readonly configs: ConfigProperties
-  /** The numbers of the partitions that arrive. */
+  /** The numbers of the copied partitions. */
   readonly partitions: readonly number[]
-  /** It gets at least so many partitions. */
+  /** The minimum number of partitions that the topic gets. */
   readonly minPartitionCount: number
 }
 
-/** Topics, with each partition in an epoch above those of its log, and producer ids above all in the logs. */
+/**
+ * Returns the changes that create or extend the topics, give each partition a leader epoch above
+ * those in its log, and reserve all producer ids that occur in the logs.
+ */
 export function registrationOf(
   topics: readonly ArrivingTopic[],
   logs: LogManager,
@@ -55,7 +61,11 @@ export function registrationOf(
   return changes
 }
 
-/** −1 for none. A leader with a lower epoch drops that of the last batch from the checkpoint. */
+/**
+ * Returns the highest leader epoch of a log, or −1 if it has none. The last batch is read as well
+ * as the checkpoint, because a leader with a lower epoch removes that batch's epoch from the
+ * checkpoint.
+ */
 export function latestEpochIn(log: Log): number {
   return Math.max(log.leaderEpochs.latestEpoch ?? -1, ifIntact(() => lastBatchEpoch(log)) ?? -1)
 }

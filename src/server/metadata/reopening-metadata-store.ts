@@ -10,33 +10,49 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { checkLimits } from './limits.ts'
 
-/** A quota or the number of files can change without the free space. */
+/**
+ * How long a full disk is assumed to stay full while its free space is unchanged. The time is
+ * limited because a quota or the number of files can change without the free space.
+ */
 const SAME_SPACE_MS = 60_000
 
 /** A store that a failed write can leave unusable. */
 export interface FallibleStore extends Omit<MetadataStore, 'change'> {
   readonly isOpen: boolean
   readonly log: Log
-  /** After a failure. */
+  /**
+   * After a failure, the segments that were moved out of the log's directory and must be back
+   * before it is reopened. Undefined if there are none.
+   */
   readonly displaced: DisplacedSegments | undefined
-  /** {@link apply} in steps. No other change may begin before they end. */
+  /** Does the work of {@link apply} as a generator. No other change may begin before it ends. */
   applyInSteps(changes: readonly MetadataChange[]): Steps<void>
-  /** Cuts off a change that has failed and is still in the log, where the next opening would take it for valid. */
+  /**
+   * Cuts off a failed change that is still in the log, where the next opening would take it for
+   * valid.
+   */
   cutRefused(): void
   abandon(): void
 }
 
 export interface StoreOpening {
-  /** @param isFirst nothing has changed since the start read the directory */
+  /**
+   * Opens the store.
+   * @param isFirst whether nothing has changed since the broker's start read the directory
+   */
   readonly open: (isFirst: boolean) => Steps<FallibleStore>
-  /** Whether the log's directory exists: without it, opening the log again would begin another cluster. */
+  /**
+   * Whether the log's directory still exists. If it does not, reopening the log would begin a new
+   * cluster.
+   */
   readonly isThere: () => boolean
 }
 
 /**
- * An opening reads the whole log before it writes. So one that has found the disk full is not repeated while the disk has the same
- * space: it fails at once, as it did before.
- * @param freeBytes undefined if that is unknown
+ * Wraps `open` so that, after it has found the disk full, it fails immediately with the same error
+ * while the free space is unchanged. This saves work, because an opening reads the whole log before
+ * it writes.
+ * @param freeBytes returns the free space of the disk, or undefined if that is unknown
  */
 export function unlessStillFull(
   open: StoreOpening['open'],
@@ -58,9 +74,9 @@ export function unlessStillFull(
 }
 
 /**
- * A metadata log that is opened again after it failed: with the next change, or by {@link retry}. On a full disk it cannot
- * even be opened, because a start writes to it; then the metadata that was read is served, and changes fail until there is
- * space.
+ * A metadata store that reopens its log after a failure, at the next change or in {@link retry}. On
+ * a full disk the log cannot even be opened, because opening writes to it. The store then serves
+ * the metadata that was read, and changes fail until there is space.
  */
 export class ReopeningMetadataStore implements MetadataStore {
   readonly #open: StoreOpening['open']
@@ -83,9 +99,10 @@ export class ReopeningMetadataStore implements MetadataStore {
   }
 
   /**
-   * @param opening how to open the log
-   * @param found what was read of it; undefined if the directory has none yet
-   * @throws what `open` throws, unless the disk refused it and there is metadata to serve
+   * Opens the store for the first time.
+   * @param found the metadata that was read from the log; undefined if the directory has none yet
+   * @throws the error of `opening.open`, unless it is an I/O error and `found` can be served
+   * instead
    */
   static open(opening: StoreOpening, found: MetadataImage | undefined): ReopeningMetadataStore {
     try {
@@ -97,7 +114,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     }
   }
 
-  /** Of a store that is open, and is not opened again if it fails. */
+  /** Wraps a store that is already open, and that is not reopened if it fails. */
   static of(store: FallibleStore): ReopeningMetadataStore {
     const open = (): never => {
       throw new StorageIoError('the metadata log has failed')
@@ -105,12 +122,15 @@ export class ReopeningMetadataStore implements MetadataStore {
     return new ReopeningMetadataStore({ open, isThere: () => true }, store, store.image)
   }
 
-  /** Changes can be made; false until it is opened again. */
+  /** Whether the log is open. It is false from a failure until the log is reopened. */
   get isOpen(): boolean {
     return this.#store?.isOpen === true
   }
 
-  /** To look at; undefined while it is not open. {@link withLog} may change it. */
+  /**
+   * The log, for inspection only, or undefined while it is not open. Use {@link withLog} to change
+   * it.
+   */
   get log(): Log | undefined {
     return this.isOpen ? this.#store?.log : undefined
   }
@@ -135,7 +155,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store?.brokerEpoch ?? -1n
   }
 
-  /** Whether a change waits for the disk, during which {@link apply} fails. */
+  /** Whether a change is waiting for the disk. {@link apply} fails during that time. */
   get isChanging(): boolean {
     return this.#changing.isFull
   }
@@ -160,7 +180,10 @@ export class ReopeningMetadataStore implements MetadataStore {
     return true
   }
 
-  /** Does `work` between two changes, if the log is open. It appends nothing, and the steps must be done to their end. */
+  /**
+   * Runs `work` on the log between two changes, if the log is open. `work` must not append, and the
+   * caller must run the generator to completion.
+   */
   withLog(work: (log: Log) => Steps<void>): Steps<void> {
     return this.#changing.hold(this.#withLog(work), true)
   }
@@ -170,7 +193,10 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (log !== undefined && !this.#isClosed) yield* work(log)
   }
 
-  /** Opens the log again if it has failed and the disk allows it. The steps must be done to their end. */
+  /**
+   * Reopens the log if it has failed and the disk allows it. The caller must run the generator to
+   * completion.
+   */
   *retry(): Steps<void> {
     if (this.#changing.isFull) return
     try {
@@ -180,7 +206,10 @@ export class ReopeningMetadataStore implements MetadataStore {
     }
   }
 
-  /** Opens the log again if it failed. @throws StorageIoError if it fails again */
+  /**
+   * Returns the store, after reopening it if it has failed.
+   * @throws StorageIoError if it fails again
+   */
   *#reopen(): Steps<FallibleStore> {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
@@ -198,7 +227,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store
   }
 
-  /** Refuses the changes that wait, and later ones. Resolves when none is under way. */
+  /** Refuses all waiting and future changes, and resolves when no change is in progress. */
   async endChanges(): Promise<void> {
     this.#isClosed = true
     await this.#changing.acquire(true)

@@ -1,3 +1,7 @@
+/**
+ * The entry point of a worker thread that writes one snapshot of the metadata log, and then exits.
+ * server/metadata/snapshots.ts starts it.
+ */
 import { workerData } from 'node:worker_threads'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { diskFileSystem } from '../../storage/index.ts'
@@ -5,9 +9,9 @@ import { writeSnapshot } from './write-snapshot.ts'
 
 export interface SnapshotOrder {
   readonly root: string
+  /** The offset at which the snapshot ends, exclusive. */
   readonly offset: bigint
 }
 
-// Entry of the thread that writes one snapshot, and ends.
 const { root, offset } = workerData as SnapshotOrder
 writeSnapshot(diskFileSystem, root, offset, BigInt(wallClockMs()))

@@ -10,7 +10,10 @@ import type { ReopeningMetadataStore } from './reopening-metadata-store.ts'
 import type { SnapshotOrder } from './snapshot-worker.ts'
 import { KEPT_SNAPSHOTS, removePartialSnapshots } from './write-snapshot.ts'
 
-/** An attempt reads the whole log, and a full disk stays full for a while. */
+/**
+ * The wait after a failed snapshot. It is long because an attempt reads the whole log, and a full
+ * disk stays full for a while.
+ */
 const PAUSE_AFTER_FAILURE_MS = 60_000
 
 export interface MetadataSnapshotsOptions {
@@ -19,17 +22,18 @@ export interface MetadataSnapshotsOptions {
   /** `metadata.log.max.record.bytes.between.snapshots` */
   readonly bytesBetween: number
   /**
-   * Ends when the topics that are deleted by now have no directories, not even after a power loss. A snapshot does not say what was
-   * deleted, so a start would take such directories for lost data.
+   * Completes when the directories of all topics deleted so far are durably gone. A snapshot does
+   * not record deletions, so a later start would take leftover directories for lost data.
    */
   readonly finishDeletions: () => Steps<void>
 }
 
 /**
- * Keeps the metadata log of a single node short. Another thread writes a snapshot of it; then the segments before the previous snapshot
- * go.
+ * Keeps the metadata log of a single node short. A worker thread writes a snapshot of the log, and
+ * the segments before the previous snapshot are then deleted.
  *
- * Kafka: image/publisher/SnapshotGenerator.java; core/raft/KafkaMetadataLog.scala, deleteBeforeSnapshot
+ * Kafka: image/publisher/SnapshotGenerator.java; core/raft/KafkaMetadataLog.scala,
+ * deleteBeforeSnapshot
  */
 export class MetadataSnapshots {
   readonly #options: MetadataSnapshotsOptions
@@ -42,13 +46,19 @@ export class MetadataSnapshots {
     this.#options = options
   }
 
-  /** Takes one if the log has grown by `bytesBetween` since the last one, and by that one's size. Rejects with what has failed. */
+  /**
+   * Takes a snapshot if the log has grown, since the last snapshot, by at least `bytesBetween` and
+   * at least that snapshot's size. Rejects if the attempt fails.
+   */
   takeIfDue(): Promise<void> {
     this.#taking ??= this.#attempt().finally(() => (this.#taking = undefined))
     return this.#taking
   }
 
-  /** Gives up a snapshot that is being written. Resolves when nothing changes the directory any more. */
+  /**
+   * Aborts a snapshot that is being written, and resolves when this object has stopped changing the
+   * directory.
+   */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#worker?.terminate()

@@ -19,17 +19,22 @@ import {
 } from '../../storage/index.ts'
 import { batched } from './write.ts'
 
-/** If the newest is damaged, the one before and the log after that still hold everything. */
+/**
+ * The number of snapshots that are kept. If the newest is damaged, the previous one and the log
+ * after it still hold everything.
+ */
 export const KEPT_SNAPSHOTS = 2
 
 /**
- * Writes a snapshot of the metadata log of a log directory, durably, and removes the snapshots before the last two. It reads the files, so
- * the log may be appended to meanwhile. A crash leaves the whole snapshot, or a `.part` that nobody reads.
+ * Durably writes a snapshot of the metadata log in a log directory, and removes all but the last
+ * two snapshots. It reads the files and not an open `Log`, so the log may be appended to meanwhile.
+ * A crash leaves either the whole snapshot, or a `.part` file that is never read.
  *
  * Kafka: image/publisher/SnapshotEmitter.java, snapshot/FileRawSnapshotWriter.java
- * @param offset at which the snapshot ends: the base offset of a segment, outside of a transaction
- * @param now milliseconds since 1970
- * @throws StorageIoError, and what {@link readMetadataLog} throws
+ * @param offset the exclusive end of the snapshot, which must be a segment's base offset outside
+ * any transaction
+ * @param now the time in milliseconds since 1970
+ * @throws StorageIoError, and the errors of {@link readMetadataLog}
  */
 export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now: bigint): void {
   const log = readMetadataLog(fs, root, { before: offset })
@@ -53,7 +58,7 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
   for (const old of snapshotsIn(fs, dir).slice(0, -KEPT_SNAPSHOTS)) fs.remove(old.file)
 }
 
-/** Removes what writers of snapshots have left unfinished. */
+/** Removes the `.part` files of unfinished snapshots. */
 export function removePartialSnapshots(fs: FileSystem, root: string): void {
   const dir = join(root, METADATA_FOLDER)
   for (const name of fs.list(dir)) {

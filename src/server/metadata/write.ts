@@ -1,3 +1,7 @@
+/**
+ * Packs encoded metadata records into batches for the metadata log, inside a metadata transaction
+ * if they must be atomic and do not fit one batch.
+ */
 import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
 import {
   encodeMetadataRecord,
@@ -6,26 +10,40 @@ import {
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 
-/** The name of a log's first records, which are a transaction however few they are. */
+/**
+ * The name of the transaction with a log's first records. They get a transaction however few they
+ * are.
+ */
 export const BOOTSTRAP_TRANSACTION = 'Bootstrap records'
+/** How many records are processed between two yields to the event loop. */
 export const RECORDS_PER_STEP = 500
 /** QuorumController.MAX_RECORDS_PER_BATCH */
 const MAX_RECORDS_PER_BATCH = 10_000
-/** Space for a record's own fields. */
+/** The space that is allowed for a record's fields besides its value. */
 const RECORD_OVERHEAD_BYTES = 32
 
-/** Records of the metadata log in batches. One batch, or a transaction of several, counts whole or not at all. */
+/**
+ * The batches of one write. A single batch, or a transaction of several, takes effect entirely or
+ * not at all.
+ */
 export interface MetadataWrite {
-  /** Each has the base offset 0, which no checksum covers. */
+  /**
+   * The batches, each with base offset 0. The writer can set the offset in place, because the
+   * checksum does not cover it.
+   */
   readonly batches: readonly Buffer[]
   readonly isTransaction: boolean
 }
 
-/** @param options.level of metadata.version; one without transactions gets the batches alone */
+/**
+ * Builds the batches for encoded records, and yields to the event loop meanwhile.
+ * @param options.level the level of `metadata.version`; at a level without transactions the batches
+ * get none
+ */
 export function* writeOf(
   values: readonly Buffer[],
   options: {
-    /** Its name; undefined if each batch may count by itself. */
+    /** The name of the transaction; undefined if each batch may take effect on its own. */
     readonly transaction: string | undefined
     readonly level: number
     readonly epoch: number
@@ -56,7 +74,7 @@ export function* writeOf(
   return { batches, isTransaction }
 }
 
-/** Records in groups that fit a batch each. */
+/** Splits encoded records into groups that each fit one batch. */
 export function* batched(values: Iterable<Buffer>): Generator<readonly Buffer[], void, void> {
   let group: Buffer[] = []
   let bytes = RECORD_BATCH_OVERHEAD
