@@ -1,3 +1,9 @@
+/**
+ * Decides from the column names of an input table which column fills which field of a record, for
+ * `import` and `append`. A table is either a list of records, such as an export of kafkats, kcat,
+ * kcl or rpk, or the user's own data, of which each whole row becomes a JSON value. A JSON object
+ * counts as a table whose columns are its members.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { COLUMNS, TOMBSTONE_COLUMN, UNDECODED } from '../export/row.ts'
 import { listed, quoted } from './record.ts'
@@ -11,79 +17,109 @@ const FIELDS = [
 
 type Field = (typeof FIELDS)[number]
 
-/** The fields that a flag can give another column. */
+/** The fields whose column the user can choose with a flag, such as `--key-column`. */
 const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
 
 export type ChosenField = (typeof CHOSEN_FIELDS)[number]
 
-/** In lower case. They describe the log that a record was read from, and are of no use to another. */
+/**
+ * The names of an export's columns, in lower case. Those that fill no field describe the log that
+ * the record was read from, and may be dropped.
+ */
 const OF_EXPORTS: ReadonlySet<string> = new Set(
   [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
 )
 const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
 const OF_KCL = /^(?:leader_epoch|delivery_count)$/
-/** The names that pandas gives an index without a name, in CSV and in Parquet. */
+/**
+ * Matches the names that pandas gives to an unnamed index: empty in CSV, and `__index_level_0__` in
+ * Parquet.
+ */
 const OF_INDEX = /^(?:__index_level_0__)?$/
 const OF_DECODED_ROWS = /^(?:(?:key|value)(?:SchemaId|Decoder)|hasKey|isTombstone)$/
 const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
 
-/** What the user says about the columns of a table. Names match in any letter case. */
+/** The columns that the user has chosen with flags. Names match in any letter case. */
 export interface ColumnChoice {
   readonly key?: string | undefined
   readonly value?: string | undefined
-  /** An empty name takes no column. */
+  /** The column of the timestamps. An empty name means that no column is used. */
   readonly timestamp?: string | undefined
-  /** Every row becomes a JSON value, even if the table has a column `value`. */
+  /** Whether every row becomes a JSON value, even if the table has a column `value`. */
   readonly isWholeRow?: boolean | undefined
-  /** The table is one object of JSON, which may lack a named column that other objects have. */
+  /**
+   * Whether a chosen column may be missing. That is so for one JSON object, which may lack a member
+   * that other objects have.
+   */
   readonly mayBeAbsent?: boolean | undefined
 }
 
-/** Which parts of the records have a schema. */
+/**
+ * The facts about the schemas of an append that the input's readers need. `key` and `value` say
+ * whether that part has a schema.
+ */
 export interface InputSchemas {
   readonly key: boolean
   readonly value: boolean
-  /** No value is a number or a text. */
+  /** Whether the value schema accepts only objects, lists and null. */
   readonly areValuesNested: boolean
-  /** The field of the values that a column's name means; undefined unless they are objects. */
+  /**
+   * Finds the field of the value schema that a column's name refers to. Undefined unless the values
+   * are objects with fields.
+   */
   readonly findField: ((name: string) => string | undefined) | undefined
 }
 
-/** Which column fills each field of a record, -1 for none. */
+/**
+ * The roles of a table's columns. Each number is the index of the column that fills the field, or
+ * -1 for none.
+ */
 export interface Layout extends Readonly<Record<Field, number>> {
-  /** The columns that name the types of encoded keys and values. */
+  /**
+   * The columns that name the types, such as union branches, with which keys and values are to be
+   * encoded.
+   */
   readonly keyType: number
   readonly valueType: number
   /** The columns with the ids of the schemas that keys and values were decoded from. */
   readonly keySchemaId: number
   readonly valueSchemaId: number
-  /** The columns that name the decoders of those without an id. */
+  /** The columns that name the decoders of keys and values that had no schema id. */
   readonly keyDecoder: number
   readonly valueDecoder: number
-  /** The columns in which kcl has the keys and values that are not UTF-8. */
+  /** The columns in which kcl writes, in base64, the keys and values that are not UTF-8. */
   readonly base64: readonly number[]
-  /** The columns that tell a decoded `null` from a missing key or value. */
+  /** The columns that distinguish a decoded `null` from a missing key or value. */
   readonly hasKey: number
   readonly isTombstone: number
-  /** `read` or `export` has written the table. */
+  /** Whether `read` or `export` has written the table. */
   readonly isPrinted: boolean
-  /** That, or another tool has printed its rows from a log. */
+  /** Whether the rows were printed from a log, by kafkats or by another tool. */
   readonly isFromLog: boolean
-  /** The value is the whole row as JSON. */
+  /** Whether the value is the whole row as JSON. */
   readonly isWholeRow: boolean
-  /** A key or value may be any JSON. In a line that is written for `append`, it is text, null or `{"base64":"…"}`. */
+  /**
+   * Whether a key or value may be any JSON. Otherwise, as in a line that is written for `append`,
+   * it is text, null or `{"base64":"…"}`.
+   */
   readonly takesJson: boolean
-  /** The rows are records, but have no value, not even a null. */
+  /** Whether the rows are records that have no value, not even a null. */
   readonly lacksValue: boolean
-  /** The column of an index of pandas, which is left out as long as it only numbers the rows. */
+  /** The column of a pandas index, which is left out as long as it only numbers the rows. */
   readonly index: number
-  /** Fields in which `{"base64":"…"}` is JSON like any other, because their column is not named `key` or `value`. */
+  /**
+   * The fields in which `{"base64":"…"}` is ordinary JSON and not bytes, because their column is
+   * not named `key` or `value`.
+   */
   readonly plainJson: readonly Field[]
-  /** The column of headers is named in other letters, in a table of the user's own. It may mean something else. */
+  /**
+   * Whether the headers column was matched only by ignoring letter case, in the user's own table,
+   * where it may mean something else.
+   */
   readonly areHeadersGuessed: boolean
-  /** The columns whose contents reach no record. */
+  /** The names of the columns whose contents reach no record. */
   readonly dropped: readonly string[]
-  /** Those columns are the user's data, and nothing says that they may be left out. */
+  /** Whether some dropped column is the user's data, and nothing shows that it may be left out. */
   readonly dropsData: boolean
 }
 
@@ -110,14 +146,20 @@ const WHOLE_ROW = {
 }
 
 /**
- * Decides what the columns of a table are. A table with a column of values has a record in each row, and one with nothing but keys
- * and record fields lacks its values. Of any other table the whole row becomes the value, and its other columns are data like the rest.
+ * Decides the roles of a table's columns. In a table with a value column, each row is a record. A
+ * table with only keys and other record fields holds records that lack their values. In any other
+ * table the whole row becomes the value, and columns such as `offset` are data like the rest.
  *
- * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data would be lost for want of a value.
+ * Throws InvalidArgumentError for a chosen column that is missing, and for a record whose data
+ * would be lost because it has no value.
  *
- * @param names undefined for an empty column
- * @param choice undefined where only records are accepted, and no other tables
- * @param schemas the fields of the values tell a table whose own columns are named like `key` or `value`.
+ * @param names The names of the columns; undefined for an empty column.
+ *
+ * @param choice The user's flags. Undefined where only records are accepted, as in `append`, and no
+ * other tables.
+ *
+ * @param schemas The schemas, if any. The value schema's fields reveal a table whose own data
+ * columns are named like `key` or `value`.
  */
 export function layoutOf(
   names: readonly (string | undefined)[],
@@ -140,7 +182,8 @@ export function layoutOf(
     const column = find(name)
     if (column === -1 && choice?.mayBeAbsent !== true) throw absentColumn(name, names)
     if (field !== 'timestamp' && column !== columns[field]) {
-      // The encodings of an export belong to its own columns of keys and values, whatever those are taken for.
+      // An export's encoding columns describe its own `key` and `value` columns, whichever field
+      // those are chosen for.
       const own = (['key', 'value'] as const).find((each) => find(each) === column)
       columns[`${field}Encoding`] = own === undefined ? -1 : find(`${own}Encoding`)
       columns[UNDECODED[field]] = -1
@@ -161,6 +204,7 @@ export function layoutOf(
   const unused = namesOf((column) => !used.has(column)).filter(
     (name) => !(isPrinted && OF_DECODED_ROWS.test(name)),
   )
+  // These unused columns are not part of any known export, so they must be the user's data.
   const foreign = unused.filter(
     (name) =>
       !OF_EXPORTS.has(name.toLowerCase()) &&
@@ -168,7 +212,8 @@ export function layoutOf(
       !(isDump && OF_KCL.test(name)),
   )
   const isChosen = choice?.key !== undefined || choice?.value !== undefined
-  // Any table may have a column such as "offset" or "sequence". Only together do they show records that were read from a log.
+  // Any table may have a column such as "offset" or "sequence". Only a combination of them shows
+  // that the rows were read from a log.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
   const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
   const hasData =
@@ -181,6 +226,7 @@ export function layoutOf(
   const areFields =
     !isOfRecords && schemas?.findField !== undefined && namesOf(() => true).every(isField)
   const isType = (name: string): boolean => isPrinted && /^(?:key|value)Type$/.test(name)
+  // The columns are named like the value schema's fields, so the whole row is the value.
   const fillsFields =
     choice?.value === undefined &&
     (lacksValues
@@ -220,10 +266,11 @@ export function layoutOf(
     (name) => name !== names[keyType] && name !== names[valueType],
   )
   const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
-  // Only beside a column `key` does a column `topic` show where records were read from.
+  // A `topic` column can be dropped as the records' source only if there is also a `key` column.
+  // Otherwise it may be the user's data.
   const unneeded = find('key') === -1 ? [] : lostTopic
   const index = keepsAll ? dropped.find((name) => OF_INDEX.test(name)) : undefined
-  // The JSON of rpk and kcl states a tombstone by leaving out the value.
+  // The JSON of rpk and kcl shows a tombstone by leaving out the value.
   const isObject = choice === undefined || choice.mayBeAbsent === true
   const omitsNullValue =
     isObject && isDump && has('timestamp') && !isPrinted && !plainJson.includes('value')
@@ -279,7 +326,11 @@ function refuseIncomplete(
   )
 }
 
-/** @param more continues the hint */
+/**
+ * Returns the error for a chosen column that the table lacks.
+ *
+ * @param more Text to append to the hint.
+ */
 export function absentColumn(
   name: string,
   names: readonly (string | undefined)[],

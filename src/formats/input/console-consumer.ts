@@ -1,3 +1,4 @@
+/** Reads the output of kafka-console-consumer back into records, for `import`. */
 import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Headers, InputRecord, InputTable } from '../../records/input-table.ts'
@@ -15,8 +16,9 @@ import { atLine, NO_HEADERS } from './record.ts'
 import { LINE_FEED, lineFeedsIn, type TextReader } from './text-reader.ts'
 
 /**
- * What kafka-console-consumer prints of a record with `print.timestamp`, `print.partition` or `print.offset`. All but the value is
- * optional, and nothing is escaped:
+ * Matches the labels with which kafka-console-consumer begins a record if it has `print.timestamp`,
+ * `print.partition` or `print.offset`. Every field but the value is optional, and nothing is
+ * escaped:
  *
  *   CreateTime:1767225600000 ⇥ Partition:0 ⇥ Offset:5 ⇥ trace:abc,retry:1 ⇥ key ⇥ value
  *
@@ -27,18 +29,21 @@ const LABELS =
 const TIME = /^\w+Time:(-?\d+)/
 /** The tool's last line, which goes to stderr and is often saved with the rest. */
 const SUMMARY = /^Processed a total of \d+ messages\r?\n?$/
-/** Of the labels and of that line. */
+/** The first letters of all labels and of the summary line. */
 const FIRST_LETTERS = [...Buffer.from('CLNPODE')]
-/** All labels of a record have fewer bytes. */
+/** An upper bound on the length of a record's labels. */
 const LABELS_BYTES = 200
-/** So much of the input shows which fields the records have. */
+/** The amount of input from which the reader infers whether the records have headers and keys. */
 const SAMPLE_BYTES = 65_536
 
 export function isConsoleOutput(start: Buffer): boolean {
   return LABELS.test(start.toString('latin1', 0, LABELS_BYTES))
 }
 
-/** Reads that output. A line without labels continues the value before it. */
+/**
+ * Parses the output of kafka-console-consumer. A line without labels continues the value of the
+ * record before it.
+ */
 export class ConsoleReader implements TextReader {
   position = 0
   line = 1
@@ -84,7 +89,10 @@ export class ConsoleReader implements TextReader {
     }
   }
 
-  /** A file whose first records show a tab in a header is refused before any of them is appended. */
+  /**
+   * Checks the sample for tabs inside headers, so that such a file is refused before any of its
+   * records is appended.
+   */
   #checkSample(sample: readonly string[]): void {
     if (!LABELS.test(sample[0] ?? '')) return
     const fields = fieldsIn(sample)
@@ -149,7 +157,10 @@ export class ConsoleReader implements TextReader {
   }
 }
 
-/** The text of each record with its line end, one character a byte. The last one may be incomplete. */
+/**
+ * Yields the text of each record with its line end, as Latin-1, so that each character is one byte.
+ * The last text may be incomplete.
+ */
 function* recordTexts(bytes: Buffer): Generator<string, void, void> {
   let start = 0
   for (let end = 0; end < bytes.length;) {
@@ -162,7 +173,10 @@ function* recordTexts(bytes: Buffer): Generator<string, void, void> {
   }
 }
 
-/** A value may have tabs itself, so the record with the fewest fields shows what was printed. */
+/**
+ * Infers from sample records which fields the tool has printed. A value may contain tabs itself, so
+ * the record with the fewest fields decides.
+ */
 function fieldsIn(sample: readonly string[]): ConsoleFields {
   const records = sample
     .filter((text) => LABELS.test(text))

@@ -1,27 +1,43 @@
+/**
+ * Detects records in the output of kafka-console-consumer that cannot be split reliably. The tool
+ * separates headers, key and value by tabs and escapes nothing, so a tab inside a header looks like
+ * the end of the headers. The heuristics here compare such a record with the unambiguous ones,
+ * which have no more tabs than fields.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { compactJson } from '../../base/text/compact-json.ts'
 
-/** What kafka-console-consumer has printed of each record, after the labels. */
+/**
+ * The fields that kafka-console-consumer has printed for each record, after labels such as
+ * `CreateTime:…`.
+ */
 export interface ConsoleFields {
   readonly hasHeaders: boolean
   readonly hasKey: boolean
-  /** A record without further tabs has JSON as its value. */
+  /** Whether some unambiguous record has a JSON object or list as its value. */
   readonly hasJsonValues: boolean
-  /** The {@link keyForm} of each key in the records without further tabs. */
+  /** The {@link keyForm} of each key in the unambiguous records. */
   readonly keyForms: ReadonlySet<string>
 }
 
 const STACK_FRAME = /^at [^\s(]+\(/
-/** The end of one header and the start of the next. A key such as `tenant:1,user:2` begins with a name. */
+/**
+ * Matches text that ends one header and starts the next. A key such as `tenant:1,user:2` does not
+ * match, because it begins with a name.
+ */
 const NEXT_HEADER = /^(?![\w.-]+:)[^]*?,[a-z_][\w.-]*:/i
-/** The names of headers that hold free text. */
+/** Matches the names of headers that usually hold free text, such as error messages. */
 const OF_ERROR =
   /(?:exception|error|err|message|msg|reason|cause|stacktrace|description|note|comment):/i
 
-/** A comma that no key follows is part of a value. */
+/**
+ * Matches the comma between two headers. A comma that no header name follows is part of a value.
+ */
 export const BETWEEN_HEADERS = /,(?=[\w.-]+:)/
 
-/** Keys such as `order-7` and `order-12` have the same form, and so have all UUIDs. */
+/**
+ * Reduces a key to its pattern. `order-7` and `order-12` have the same form, and so have all UUIDs.
+ */
 export function keyForm(key: string): string {
   return key.replace(/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi, 'UUID').replace(/\d+/g, '0')
 }
@@ -31,11 +47,13 @@ export function isNested(text: string): boolean {
 }
 
 /**
- * The tool escapes nothing, so a tab in a header looks like the end of the headers. Throws
- * InvalidArgumentError if the text around the first tab shows that it is inside a header.
+ * Checks that a record's first tab ends its headers. Throws InvalidArgumentError if the text around
+ * it shows that it is inside a header.
  *
- * @param text a record without its labels
- * @returns `unclear` if nothing shows whether the headers or the value have the further tabs
+ * @param text A record without its labels.
+ *
+ * @returns `unclear` if the record has extra tabs, and nothing shows whether they belong to the
+ * headers or the value.
  */
 export function checkHeaders(
   text: string,
@@ -50,10 +68,11 @@ export function checkHeaders(
     throw cutHeader('a stack trace with tabs')
   if (!hasHeaders || !value.includes('\t') || isNested(value))
     return endsLine || isKeyCut ? 'unclear' : 'clear'
-  // The keys of the other records show on which side of the further tabs this one has its key.
+  // If the second field looks like the other records' keys, the extra tabs probably come after the
+  // key.
   if (keyForms.has(keyForm(second)) && second !== '') return 'unclear'
   const [otherKey = '', otherValue = ''] = value.split('\t').slice(-2)
-  // A binary number begins with zeros, and its last byte may be that of a tab.
+  // A binary number in a header begins with zero bytes, and its last byte may be 9, which is a tab.
   const continues =
     endsLine ||
     (first.endsWith('\0') && second === '') ||

@@ -9,23 +9,32 @@ export type DateOrder = (typeof DATE_ORDERS)[number]
 const YEAR_LAST = /^(\d\d?)([./-]) ?(\d\d?)\2 ?(\d{4})(?:,?\s+(.+))?$/
 const TWELVE_HOURS = /^(0?[1-9]|1[0-2])(:[\d:.,]+)\s?([AP])M\b/i
 
-/** Reads dates with the year last, such as `31.12.2026` or `12/31/2026 1:05 PM`. All dates of an input have one order. */
+/**
+ * Parses the dates of an input that have the year last, such as `31.12.2026` or `12/31/2026 1:05
+ * PM`. All dates of one input must have the same order of day and month.
+ */
 export class YearLastDates {
-  /** As it was given, or as the first date with a day above 12 has shown. */
+  /**
+   * The order that the user gave, or that the first date with a day above 12 has shown. Undefined
+   * while it is unknown.
+   */
   order: DateOrder | undefined
 
   constructor(order?: DateOrder) {
     this.order = order
   }
 
-  /** Takes the order from a text that is a date in only one order. */
+  /** Sets the order if it is unknown and the text is a valid date in only one order. */
   learn(text: string): void {
     if (this.order !== undefined) return
     const possible = DATE_ORDERS.filter((order) => timeIn(order, text) !== undefined)
     if (possible.length === 1) this.order = possible[0]
   }
 
-  /** Milliseconds since 1970; undefined for any other text. Throws InvalidArgumentError if the order is unknown or does not fit. */
+  /**
+   * Returns milliseconds since 1970, or undefined if the text is no such date. Throws
+   * InvalidArgumentError if the date is ambiguous or contradicts the order.
+   */
   parse(text: string, what = 'timestamp'): number | undefined {
     this.learn(text)
     const time = this.order && timeIn(this.order, text)
@@ -41,7 +50,10 @@ export class YearLastDates {
     )
   }
 
-  /** The same date as `2026-12-31`, before all digits of its time and its zone. Otherwise it is like {@link parse}. */
+  /**
+   * Rewrites the date as `2026-12-31`, and keeps all digits of its time and its zone. Returns
+   * undefined and throws as {@link parse} does.
+   */
   withYearFirst(text: string): string | undefined {
     return this.parse(text, 'the date') === undefined
       ? undefined
@@ -49,7 +61,7 @@ export class YearLastDates {
   }
 }
 
-/** A time such as `1:05 PM` as `13:05`. Any other text stays as it is. */
+/** Converts a time such as `1:05 PM` to `13:05`. Any other text stays as it is. */
 export function in24Hours(clock: string): string {
   return clock.replace(
     TWELVE_HOURS,

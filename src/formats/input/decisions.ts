@@ -1,12 +1,16 @@
-/** What was decided about an input, by its flags or by its contents. A field is absent where there was nothing to decide. */
+/**
+ * How `import` has interpreted its input, according to the flags or the contents. The command
+ * reports this to the user. A field is absent if it does not apply.
+ */
 export interface ImportDecisions {
+  /** The number of input files. */
   readonly files?: number | undefined
-  /** This and the following fields describe the first file that has records. */
+  /** The input's format. This and the following fields describe the first file that has records. */
   readonly format?: string | undefined
   readonly delimiter?: string | undefined
-  /** The line that names the columns, from 1. */
+  /** The number of the line that names the columns, counted from 1. */
   readonly headerLine?: number | undefined
-  /** Each row becomes a JSON value. */
+  /** Whether each whole row becomes a JSON value. */
   readonly isWholeRow?: boolean | undefined
   readonly keyColumn?: string | undefined
   readonly valueColumn?: string | undefined

@@ -1,22 +1,34 @@
+/**
+ * An export that was made with `--key-decoder` or `--value-decoder` holds decoded text in place of
+ * the records' bytes. Importing that text would give records that the topic's consumers cannot
+ * read, so the input's readers use this file to detect and refuse it.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { PartDescription } from '../export/description.ts'
 
 type Part = 'key' | 'value'
 
-/** The decoders of those parts of an export whose text is not what their records had. */
+/**
+ * The name of the decoder for each part of an export, key or value, whose text differs from the
+ * records' original bytes.
+ */
 export type Decoders = Readonly<Partial<Record<Part, string | undefined>>>
 
-/** Whether a decoder has left the bytes as they were, but for their spelling. Kafka's serializer writes a UUID as its text. */
+/**
+ * Whether a decoder's output is the original bytes, apart from their spelling. That includes
+ * `uuid`, because Kafka's serializer writes a UUID as text.
+ */
 export function keepsBytes({ as, decoder = 'json', hasSchemaIds }: PartDescription): boolean {
   if (/^(?:json.?)?schema$/.test(decoder)) return hasSchemaIds === false
   return decoder === 'json' || ((decoder === 'string' || decoder === 'uuid') && as !== 'json')
 }
 
 /**
- * The consumers of a topic cannot read the text of its decoded keys or values.
+ * Returns the error for importing a decoded key or value.
  *
- * @param decoder undefined if the row does not name it
- * @param hasFlags whether the command can choose columns
+ * @param decoder The decoder's name; undefined if the row does not give it.
+ *
+ * @param hasFlags Whether the running command has the flags that choose columns, as `import` does.
  */
 export function decodedError(
   part: Part,

@@ -10,16 +10,19 @@ import type { ValueOptions } from './parquet/values.ts'
 import { namingErrors, type RecordGroups } from './record.ts'
 
 export interface FileOptions extends TextOptions, ValueOptions {
-  /** It is found out by default. */
+  /** The format of the files. If it is undefined, each file's format is detected. */
   readonly format: ImportFormat | undefined
   readonly pipedParquet: PipedParquet
-  /** An error names the file before the line. */
+  /** Whether an error names the file before the line, as it must if there are several files. */
   readonly namesFiles?: boolean | undefined
 }
 
-/** One pass over the records of files in any format. One file is open at a time. */
+/**
+ * Reads the records of the files of an `import` once, in order, in any format. Only one file is
+ * open at a time.
+ */
 export class FileRecords {
-  /** About the file that is being read. */
+  /** How the current file is interpreted: its format and the roles of its columns. */
   decisions: ImportDecisions = {}
   readonly #files: readonly ImportFile[]
   readonly #options: FileOptions
@@ -28,13 +31,14 @@ export class FileRecords {
   #earlierBytes = 0
   #parquetBytes: number | undefined
 
-  /** @param pipe the contents of the only file, if that cannot be opened again */
+  /** @param pipe The opened input, if the only file is a pipe, which cannot be opened again. */
   constructor(files: readonly ImportFile[], options: FileOptions, pipe?: Input) {
     this.#files = files
     this.#options = options
     this.#input = pipe
   }
 
+  /** The number of bytes of all files that have been read, for the progress line. */
   get doneBytes(): number {
     return this.#earlierBytes + (this.#parquetBytes ?? this.#input?.doneBytes ?? 0)
   }

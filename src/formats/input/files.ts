@@ -1,3 +1,7 @@
+/**
+ * Expands the path arguments of `import` into a list of files. A directory is read as one table, as
+ * Spark or Hive write it, and is refused if some of its data would be left out.
+ */
 import { readdirSync, statSync } from 'node:fs'
 import { basename, dirname, extname, join, relative, resolve, sep } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -8,29 +12,37 @@ import { type PathColumn, pathColumnsOf } from './path-columns.ts'
 import { listed, quoted } from './record.ts'
 
 export interface ImportFile {
-  /** `-` for stdin. */
+  /** The file's path, or `-` for stdin. */
   readonly path: string
-  /** Undefined for a pipe or a terminal, which can be read only once. */
+  /** The file's size. Undefined for a pipe or a terminal, which can be read only once. */
   readonly sizeInBytes: number | undefined
+  /** The columns that directory names such as `day=2026-01-31` add to each row of the file. */
   readonly pathColumns: readonly PathColumn[]
 }
 
-/** Spark and Hadoop write `_SUCCESS`, `_temporary` and `.part-0.crc` beside the data, and Excel `~$a.xlsx` while `a.xlsx` is open. */
+/**
+ * Matches the names of files that hold no data. Spark and Hadoop write `_SUCCESS`, `_temporary` and
+ * `.part-0.crc` beside the data, and Excel writes `~$a.xlsx` while `a.xlsx` is open.
+ */
 const NOT_DATA = /^(?:\.|~\$|_[^=]*$)/
-/** Delta Lake, Hudi and Iceberg keep the files of deleted and replaced rows, and only these logs tell which ones count. */
+/**
+ * Matches the transaction logs of Delta Lake, Hudi and Iceberg. These tables keep the files of
+ * deleted and replaced rows, and only the log says which files count.
+ */
 const TABLE_LOG = /^_delta_log$|^\.hoodie$|^v?\d.*\.metadata\.json$/
 
 const PACKED =
   /(?:\.(?:gz|gzip|bz2|zst|zstd|xz|lzma|lz4|lzo|br|sz|snappy|deflate|z|zip|7z|rar|tar|tgz))+$/i
-/** logrotate adds a number or a date to the name of an older file. */
+/** Matches the number or date that logrotate adds to the name of an older file. */
 const ROTATED = /(?<=\.[a-z]+)[.-]\d[\d-]*$/i
 const OTHER_TABLE = /\.(?:avro|orc|xlsx?|ods|arrow|feather|pq|parq|psv)$/i
 
 /**
- * The files that the arguments of an import name, in order. A directory stands for the files below it, in the order of their names.
- * Throws InvalidArgumentError.
+ * Returns the files that the arguments of an import name, in order. A directory stands for the
+ * files below it, in the order of their names. Throws InvalidArgumentError.
  *
- * @param options.format if one is given, the names of the files in a directory need not show it
+ * @param options.format The format that the user gave, if any. The names of the files in a
+ * directory then need not show it.
  */
 export function filesOf(
   paths: readonly string[],
@@ -83,7 +95,7 @@ function tableIn(
       },
     )
   }
-  // `zstd` keeps the file that it compresses.
+  // `zstd` keeps the file that it compresses, so the compressed copy is skipped.
   for (const path of taken) taken.delete(`${path}.zst`)
   const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
   const stems = new Set([...taken].map((path) => stemOf(relative(directory, path))))
@@ -112,9 +124,13 @@ function tableIn(
 }
 
 /**
- * Whether the name of a file that is not imported shows rows that the others lack.
- * @param stems those of the files that are imported; the same stem shows the original of one
- * @param format the user has chosen it, which leaves out the files of other formats
+ * Whether the name of a skipped file suggests that it has rows that the imported files lack.
+ *
+ * @param stems The stems of the imported files. A file with the same stem is taken for the original
+ * of one of them.
+ *
+ * @param format The format that the user has chosen, which deliberately leaves out the files of
+ * other formats.
  */
 function showsData(path: string, stems: ReadonlySet<string>, format: string | undefined): boolean {
   const unpacked = path.replace(PACKED, '')
@@ -125,13 +141,14 @@ function showsData(path: string, stems: ReadonlySet<string>, format: string | un
   const stem = stemOf(path)
   if (stems.has(stem)) return false
   if (own !== undefined || (format === undefined && OTHER_TABLE.test(plain))) return true
-  // Such as day-2.zip beside day-1.csv.
+  // A packed or plain text file counts if its name differs from an imported one only in digits,
+  // such as day-2.zip beside day-1.csv.
   const shapeOf = (name: string): string => name.replaceAll(/\d+/g, '0')
   const mayHoldRows = unpacked !== path || /\.(?:txt|dat)$/i.test(path)
   return mayHoldRows && stems.values().some((each) => shapeOf(each) === shapeOf(stem))
 }
 
-/** A path without the endings of its format and its packing. */
+/** Returns a path without the extensions of its format and its compression. */
 function stemOf(path: string): string {
   return path.replace(PACKED, '').replace(/\.[a-z]\w*$/i, '')
 }

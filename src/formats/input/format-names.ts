@@ -2,7 +2,10 @@ export const IMPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson', 'conso
 
 export type ImportFormat = (typeof IMPORT_FORMATS)[number]
 
-/** The format that a file's name ends with. */
+/**
+ * Returns the format that a file's extension shows, ignoring `.gz` and `.zst`, or undefined if it
+ * shows none.
+ */
 export function formatOfName(path: string): ImportFormat | undefined {
   const extension = /\.(\w+)(?:\.gz|\.zst)?$/i.exec(path)?.[1]?.toLowerCase() ?? ''
   const name = { jsonl: 'ndjson', tab: 'tsv' }[extension] ?? extension

@@ -1,3 +1,8 @@
+/**
+ * Detects the format of an input, and connects the input to the reader of a text format: CSV, JSON,
+ * the output of kafka-console-consumer, or plain lines. `import` and `append` both read text
+ * through this file.
+ */
 import { InvalidArgumentError, InvalidInputError } from '../../base/errors.ts'
 import { ConsoleReader, isConsoleOutput } from './console-consumer.ts'
 import type { CsvOptions } from './csv/dialect.ts'
@@ -22,19 +27,31 @@ import {
 } from './text-reader.ts'
 
 export interface TextOptions extends TableOptions {
-  /** From `parseCharset`; UTF-8 by default. A byte order mark takes precedence. */
+  /**
+   * The input's charset, as `parseCharset` returns it. The default is UTF-8, and a byte order mark
+   * takes precedence.
+   */
   readonly charset: string | undefined
-  /** In the output of kafka-console-consumer, no header and no key has a tab. */
+  /**
+   * Whether the user has said that in the output of kafka-console-consumer all extra tabs belong to
+   * the values (`--tabs-in-values`).
+   */
   readonly hasTabsInValues?: boolean | undefined
   readonly csv?: CsvOptions | undefined
-  /** Neither a flag nor the name of the file gives the format. */
+  /**
+   * Whether the format was guessed from the contents, because neither a flag nor the file's name
+   * gives it.
+   */
   readonly isGuessed?: boolean | undefined
 }
 
-/** So many bytes at the start of an input show its format. */
+/** The number of bytes at the start of an input from which its format is detected. */
 export const FORMAT_BYTES = 512
 
-/** How files begin that are mistaken for tables, in bytes that are read as ISO 8859-1. */
+/**
+ * The magic bytes (as ISO 8859-1) of unsupported files that users mistake for tables, each with a
+ * description and a hint.
+ */
 const OTHER_FILES = [
   ['PK\x03\x04', 'a ZIP archive or a workbook', 'unpack it, or save the sheet as CSV'],
   ['\xd0\xcf\x11\xe0', 'a workbook of Excel', 'save the sheet as CSV'],
@@ -43,14 +60,15 @@ const OTHER_FILES = [
   ['Obj\x01', 'a file of Avro', 'convert it to Parquet or JSON'],
 ] as const
 
-/** How `kcat -J` begins. */
+/** Matches the start of the output of `kcat -J`. */
 const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
 
 /**
- * The format of an input, by what was given, by how it begins, or by its name. Any other text is a table, unless it
- * begins like JSON.
+ * Determines the format of an input from `given`, from its first bytes, or from its name. Text that
+ * none of them identifies is read as CSV, unless it begins like JSON.
  *
- * Throws InvalidInputError for a kind of file that is not read, and InvalidArgumentError for options of another format.
+ * Throws InvalidInputError for an unsupported kind of file, and InvalidArgumentError if CSV options
+ * are given for another format.
  */
 export async function formatOf(
   input: Input,
@@ -82,19 +100,23 @@ export async function formatOf(
   return { format: format ?? (/^\s*(?:[{[]|$)/.test(String(text)) ? 'ndjson' : 'csv'), isGuessed }
 }
 
-/** The characters of ASCII in a text of any charset, without a byte order mark and the NULs of UTF-16. */
+/**
+ * Returns only the ASCII characters of a text in any charset, which drops a byte order mark and the
+ * NULs of UTF-16.
+ */
 export function asciiOf(start: Buffer): Buffer {
   return Buffer.from(start.filter((byte) => byte > 0 && byte < 0x80))
 }
 
-/** The records of an input in a format of text. */
+/** Reads the records of an input in a text format. */
 export async function* textRecords(
   input: Input,
   format: Exclude<ImportFormat, 'parquet'>,
   options: TextOptions,
 ): RecordGroups {
   const start = (await input.start()).subarray(0, FORMAT_BYTES)
-  // These two tools print the bytes of a record as they are, even if they are not text.
+  // kafka-console-consumer and kcat print a record's bytes as they are, even if they are not text,
+  // so no charset is applied.
   const isBytes =
     format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
   let chunks =
@@ -112,10 +134,13 @@ function readerOf(format: Exclude<ImportFormat, 'parquet'>, options: TextOptions
 }
 
 /**
- * A record for each line of an input. Its key and value are as they were written, in any encoding.
+ * Makes a record of each line of an input. Keys and values keep their bytes, in any encoding,
+ * unless the form is `text`.
  *
- * @param options.form a charset makes it `text`
- * @param options.separator as it is typed, like the delimiter
+ * @param options.form How the bytes are treated. A charset forces `text`.
+ *
+ * @param options.separator The key separator as the user typed it, with escapes such as `\t`. The
+ * delimiter is given in the same way.
  */
 export async function* lineRecords(
   input: Input,
@@ -125,7 +150,8 @@ export async function* lineRecords(
     readonly delimiter?: string | undefined
   },
 ): RecordGroups {
-  // Lines that a schema takes for objects are text, and an empty one cannot be a record.
+  // If the schema expects objects, the lines are text, and an empty line is skipped because it
+  // cannot be a record.
   const hasObjects = options.schemas?.findField !== undefined
   const form = hasObjects || options.charset !== undefined ? 'text' : options.form
   const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
@@ -135,7 +161,7 @@ export async function* lineRecords(
     unit: unitOf(options.delimiter),
   })
   const reader = new LineReader({ ...options, form, delimiter, separator, onNote: filler.onNote })
-  // A NUL in the first line would be refused as a sign of UTF-16.
+  // Without a charset, a NUL in the first line would be refused as a sign of UTF-16.
   const hasNuls = delimiter?.includes(0) === true || separator?.includes(0) === true
   const charset = options.charset ?? (hasNuls ? 'utf-8' : undefined)
   let chunks =
@@ -151,12 +177,15 @@ export async function* lineRecords(
   for await (const group of groups) yield takenRows(group, isEmptyLine, (isEmpty) => !isEmpty)
 }
 
-/** What messages count in an input with this delimiter, as it is typed. */
+/**
+ * Returns the unit in which messages give a position in an input: lines, or records if the user has
+ * typed another delimiter.
+ */
 export function unitOf(delimiter: string | undefined): 'line' | 'record' {
   return otherDelimiter(delimiter) === undefined ? 'line' : 'record'
 }
 
-/** Undefined for a line feed. */
+/** Parses the delimiter as the user typed it. Returns undefined for the default, a line feed. */
 function otherDelimiter(typed: string | undefined): Buffer | undefined {
   const delimiter = typed === undefined ? LINE_END : parseSeparator(typed)
   return delimiter.equals(LINE_END) ? undefined : delimiter

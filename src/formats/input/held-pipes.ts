@@ -1,23 +1,33 @@
+/**
+ * Lets `append` and `import` read a pipe twice. Some checks must look ahead in the input before any
+ * record is written, so the pipe's bytes are spooled in memory and then in a temporary file.
+ */
 import { performance } from '../../base/platform/timers.ts'
 import { TemporaryFile } from '../../sources/objects/temporary-file.ts'
 import { Input, type InputOptions, isStdin } from './input.ts'
 import { isSlower } from './is-slower.ts'
 
-/** So much of a pipe is held in memory, and the rest in a temporary file. */
+/** The amount of a pipe that is spooled in memory. The rest goes to a temporary file. */
 const MAX_MEMORY_BYTES = 16 * 1024 * 1024
 const READ_BYTES = 256 * 1024
-/** Whoever waits longer for the end of a pipe is told why nothing arrives. */
+/**
+ * The time after which a look-ahead that waits for the end of a pipe tells the user why nothing is
+ * appended.
+ */
 const NOTE_AFTER_MS = 3000
 
 export interface HoldingOptions {
-  /** How long a second reading waits for the end of a pipe. By default it has no limit. */
+  /**
+   * The longest time for which a look-ahead waits for the end of a pipe. The default is no limit.
+   */
   readonly maxWaitMs?: number
   readonly onNote?: (text: string) => void
 }
 
 /**
- * Lets a command read ahead in the pipes among its inputs. A pipe is held only if a second reading begins before
- * the first one has come far, so one that never ends takes no more room. Close it.
+ * Opens the inputs of a command, and spools those that are pipes. A pipe is spooled to its end only
+ * if a look-ahead begins before the main read has passed `MAX_MEMORY_BYTES`. Otherwise the spool is
+ * dropped, so an endless pipe takes no more room. The caller must close it.
  */
 export class HeldPipes {
   readonly #pipes = new Map<string, HeldPipe>()
@@ -27,11 +37,14 @@ export class HeldPipes {
     this.#options = options
   }
 
-  /** Opens an input for the reading whose records are appended. */
+  /** Opens an input for the main read, whose records are appended. */
   readonly open = (path: string | undefined, options?: InputOptions): Input =>
     this.#open(path, options, (pipe) => pipe.read())
 
-  /** Opens an input for a reading ahead. A pipe gives nothing if its beginning is gone. */
+  /**
+   * Opens an input for a look-ahead, from its beginning. A pipe gives no bytes if its spool has
+   * been dropped.
+   */
   readonly openAgain = (path: string | undefined, options?: InputOptions): Input =>
     this.#open(path, options, (pipe) => pipe.readAgain())
 
@@ -60,15 +73,15 @@ class HeldPipe {
   readonly input: Input
   readonly #options: HoldingOptions
   readonly #source: AsyncIterator<Buffer>
-  /** The first chunks. */
+  /** The first chunks of the pipe, up to `MAX_MEMORY_BYTES`. */
   #memory: Buffer[] = []
   #memoryBytes = 0
   #file: TemporaryFile | undefined
   #fileBytes = 0
-  /** The read of the source that is under way. One that has failed stays, so that each reader gets its error. */
+  /** The pending read of the source. A failed one is kept, so that every reader gets its error. */
   #pull: Promise<void> | undefined
   #state: 'open' | 'ended' | 'dropped' = 'open'
-  /** When the first reading ahead began. */
+  /** The time at which the first look-ahead began, from `performance.now()`. */
   #heldSince: number | undefined
   #isNoted = false
 
@@ -111,14 +124,18 @@ class HeldPipe {
     return (this.#heldSince ?? 0) + maxWaitMs - performance.now()
   }
 
-  /** The held bytes from the beginning. @param more holds the next chunk, or returns false to end the reading */
+  /**
+   * Yields the spooled bytes from the beginning.
+   *
+   * @param more Spools the next chunk, or returns false to end this read.
+   */
   async *#chunks(more: () => Promise<boolean>): AsyncGenerator<Buffer, void, void> {
     for (let index = 0, position = 0; this.#state !== 'dropped';) {
       const chunk = this.#memory[index]
       const length = Math.min(READ_BYTES, this.#fileBytes - position)
       if (chunk !== undefined) {
         index++
-        // A reader may change its chunk in place.
+        // The chunk is copied, because a reader may change it in place.
         yield Buffer.from(chunk)
       } else if (this.#file !== undefined && length > 0) {
         yield this.#file.read(position, length)

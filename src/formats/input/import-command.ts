@@ -4,9 +4,11 @@ import type { ExportFileOptions } from '../export/destination.ts'
 import { formatOfName } from './format-names.ts'
 
 /**
- * The note that names the command which imports an export; undefined if that needs no flags, or if no import gives the records back.
+ * Returns the note, printed after an export, that names the `import` command which reads it back.
+ * With decoded headers, the note says that no import can. Returns undefined if the import needs no
+ * flags, or if the export has a column for each field, from which the records cannot be restored.
  *
- * @param path undefined for stdout
+ * @param path The exported file; undefined for stdout.
  */
 export function importCommandNote(
   path: string | undefined,

@@ -1,3 +1,7 @@
+/**
+ * Opens the input of the `import` command. It lists the files, checks that they belong together,
+ * and selects the records of the topics and partitions that the user wants.
+ */
 import { InvalidInputError, StoreError } from '../../base/errors.ts'
 import { throwIfMachineFailure } from '../../base/machine-failure.ts'
 import type { InputTable } from '../../records/input-table.ts'
@@ -24,26 +28,30 @@ export interface ImportOptions extends Omit<FileOptions, 'pipedParquet'> {
   readonly partitions: PartitionChoice
 }
 
-/** The records of the files, opened. */
+/**
+ * The opened input of an import. `groups` yields its records, and `decisions` says how the input
+ * was interpreted.
+ */
 export interface ImportInput {
   readonly groups: RecordGroups
   readonly decisions: ImportDecisions
-  /** The first record names no partition of a topic. */
+  /** Whether the first record does not name the topic and partition that it came from. */
   readonly isWithoutTopic: boolean
-  /** Of all files, undefined for a pipe. */
+  /** The total size of the files; undefined for a pipe. */
   readonly sizeInBytes: number | undefined
-  /** How much of that has been read. */
+  /** Returns how many of those bytes have been read. */
   readonly doneBytes: () => number
-  /** Reads the same records once more, without notes. A pipe is then held until it ends. */
+  /** Reads the same records once more, without notes. A pipe is then spooled until it ends. */
   readonly readAgain: () => RecordGroups
   readonly close: () => void
 }
 
 /**
- * Opens files and directories of records, or stdin without a path, and reads the first record of each: input of another format is
- * refused before anything else is touched. Close the result.
+ * Opens files and directories of records, or stdin if there is no path. It reads the first record
+ * of each file, so that input in a wrong format is refused before anything is written. The caller
+ * must close the result.
  *
- * Throws InvalidInputError and InvalidLineError for input that is not as promised.
+ * Throws InvalidInputError and InvalidLineError for input that does not match its format.
  */
 export async function openImport(
   paths: readonly string[],
@@ -100,7 +108,10 @@ export async function openImport(
   }
 }
 
-/** JSON is the format of input that has no name. */
+/**
+ * Adds a hint about other formats to the error for input that is not JSON, which is the default
+ * where a file name gives no format.
+ */
 function withFormatHint(error: unknown): unknown {
   if (!(error instanceof InvalidLineError) || !(error.cause instanceof NotJsonError)) return error
   return Object.assign(error, {
@@ -109,7 +120,10 @@ function withFormatHint(error: unknown): unknown {
   })
 }
 
-/** A part of a table that happens to have only keys must not become tombstones, nor one without times get the present. */
+/**
+ * Refuses files that would be interpreted differently. One file of a table that happens to have
+ * only keys must not become tombstones, and one without timestamps must not get the current time.
+ */
 async function refuseUnlikeFiles(
   files: readonly ImportFile[],
   options: FileOptions,
@@ -144,9 +158,12 @@ async function refuseUnlikeFiles(
 }
 
 /**
- * Records of a single topic may get another name, but of several topics only the named one is taken. So if the first record is
- * of another topic, the input is searched for a second one before anything is appended.
- * @param again reads the input once more
+ * Settles a `PartitionChoice` that depends on the input. The records of a single topic may be
+ * imported under another name, but from several topics only the named one is taken. So if the first
+ * record has another topic than the named one, the input is searched for a second topic before
+ * anything is appended.
+ *
+ * @param again Reads the input once more.
  */
 async function withTopicChoice(
   input: RecordGroups,
@@ -182,7 +199,10 @@ async function* chosen(groups: RecordGroups, filter: PartitionFilter): RecordGro
   filter.end()
 }
 
-/** Reads the input up to a record that decides what may be appended. */
+/**
+ * Whether the input has a record whose source partition satisfies `isSought`. Reads only up to the
+ * first such record.
+ */
 async function hasRecord(
   groups: RecordGroups,
   isSought: (partition: string | undefined) => boolean,
@@ -193,7 +213,8 @@ async function hasRecord(
     }
   } catch (error) {
     throwIfMachineFailure(error)
-    // A pipe that cannot be held may still have such a record. At any other error the import itself ends, and reports it.
+    // A pipe that could not be spooled may still have such a record. Any other error will also end
+    // the import itself, which reports it.
     if (error instanceof StoreError) throw error
   }
   return false

@@ -3,15 +3,23 @@ import { InvalidArgumentError } from '../../base/errors.ts'
 import { Input, isStdin, type InputOptions, type OpenInput } from './input.ts'
 
 export interface InputFilesOptions extends InputOptions {
-  /** It opens the inputs that are read, if a pipe may be read twice. */
+  /**
+   * The function that opens each input for reading, if pipes must be readable twice. The default is
+   * `Input.open`.
+   */
   readonly open?: OpenInput | undefined
-  /** Throws for a file whose beginning shows that it cannot be used. A pipe is not given to it. */
+  /**
+   * Throws if the beginning of a file shows that it cannot be used. It is not called for a pipe.
+   */
   readonly checkStart?: ((input: Input) => Promise<void>) | undefined
 }
 
-/** Files that are read one after the other, of which one is open at a time. Close it. */
+/**
+ * The input files of an `append`, which are read one after the other. Only one is open at a time.
+ * The caller must close it.
+ */
 export class InputFiles implements Iterable<Input> {
-  /** Of all files, undefined if one is a pipe. */
+  /** The total size of the files; undefined if one is a pipe. */
   readonly sizeInBytes: number | undefined
   readonly #laterPaths: readonly string[]
   readonly #open: (path: string | undefined) => Input
@@ -27,8 +35,10 @@ export class InputFiles implements Iterable<Input> {
   }
 
   /**
-   * Throws if one of the files cannot be read, so that the caller has not written the others by then.
-   * @param paths `-`, or none, for stdin
+   * Checks all files, and opens the first. Throws if any of them cannot be read, so that the caller
+   * fails before it has appended the others.
+   *
+   * @param paths The files. `-`, or an empty list, stands for stdin.
    */
   static async open(
     paths: readonly string[],
@@ -66,7 +76,10 @@ export class InputFiles implements Iterable<Input> {
   }
 }
 
-/** NaN for a pipe, which is not opened, because closing it would end its writer. */
+/**
+ * Checks that a file can be read, and returns its size. Returns NaN for a pipe, which is not
+ * opened, because closing it would end its writer.
+ */
 async function checkedSize(path: string, options: InputFilesOptions): Promise<number> {
   if (isStdin(path)) return NaN
   const stat = statSync(path)

@@ -11,11 +11,14 @@ import { acquireIoBuffer, releaseIoBuffer } from '../../storage/index.ts'
 import { inMebibytes, MAX_LINE_BYTES } from './limits.ts'
 
 const CHUNK_BYTES = 256 * 1024
-/** Each chunk has a fixed cost in the layers above. The first one stays smaller, because the checks of a beginning look at it. */
+/**
+ * The size of a file's chunks after the first. They are larger because each chunk has a fixed cost
+ * in the readers. The first stays smaller, because the checks of a file's beginning scan it.
+ */
 const LATER_FILE_CHUNK_BYTES = 512 * 1024
 const YIELD_EVERY_MS = 50
 
-/** The compressed files that are unpacked, and how they begin. */
+/** The compression formats that are unpacked, with their magic bytes. */
 const COMPRESSIONS = [
   {
     codec: 'gzip',
@@ -29,24 +32,27 @@ const COMPRESSIONS = [
   },
 ] as const
 
-/** A stream, or the part of one that an input uses. */
+/** The methods of a readable stream that an `Input` uses. */
 interface Chunks extends AsyncIterable<Buffer> {
   destroy(): void
 }
 
 export interface InputOptions {
-  /** The input is one value, so it stays compressed, and the size has a limit. */
+  /** Whether the whole input is one value. It is then not decompressed, and its size is limited. */
   readonly isWhole?: boolean
 }
 
 /** Opens an input as {@link Input.open} does. */
 export type OpenInput = (path: string | undefined, options?: InputOptions) => Input
 
-/** The bytes of a file or of stdin, chunk by chunk. Gzip and zstd are recognised by their content and unpacked. */
+/**
+ * The bytes of an input file or of stdin, chunk by chunk. Gzip and zstd are recognised by their
+ * magic bytes and decompressed.
+ */
 export class Input {
-  /** As given; `stdin` without a path. */
+  /** The path as the user gave it, or `stdin`. */
   readonly name: string
-  /** Of a file, undefined for a pipe or a terminal. */
+  /** The size of the file as it is stored; undefined for a pipe or a terminal. */
   readonly sizeInBytes: number | undefined
   readonly #stream: Chunks
   readonly #chunks: ReadAhead
@@ -64,8 +70,8 @@ export class Input {
   }
 
   /**
-   * Opens FILE, or stdin without a path and for `-`. Call it before the partition is opened, so that a wrong name changes
-   * nothing. Throws InvalidArgumentError for a directory.
+   * Opens a file, or stdin if the path is undefined or `-`. Call it before the partition is opened,
+   * so that a wrong name changes nothing. Throws InvalidArgumentError for a directory.
    */
   static open(path: string | undefined, options?: InputOptions): Input {
     if (isStdin(path)) return new Input('stdin', stdinStream(), sizeOfFile(0), options)
@@ -82,17 +88,20 @@ export class Input {
     return this.#doneBytes
   }
 
-  /** The first `count` bytes or more, fewer only if the input has no more. They are still part of {@link chunks}. */
+  /**
+   * Peeks at the first `count` bytes or more, and fewer only if the input is shorter.
+   * {@link chunks} still yields them.
+   */
   start(count = 1): Promise<Buffer> {
     return this.#chunks.start(count)
   }
 
-  /** A chunk is valid until the next one is asked for. */
+  /** Returns the chunks. Each is valid only until the next one is requested. */
   chunks(): AsyncIterable<Buffer> {
     return this.#chunks
   }
 
-  /** All bytes. Throws InvalidInputError if they are too many for one value. */
+  /** Reads all bytes. Throws InvalidInputError if they are too many for one value. */
   async whole(): Promise<Buffer> {
     const chunks: Buffer[] = []
     for await (const chunk of copiesOf(this.#chunks)) {
@@ -102,7 +111,10 @@ export class Input {
     return Buffer.concat(chunks)
   }
 
-  /** Throws what reading would throw, as far as the beginning shows it. A compressed input is read to its end, which uses it up. */
+  /**
+   * Throws the errors that reading would throw, as far as the beginning shows them. A compressed
+   * input is read to its end, and cannot be used afterwards.
+   */
   async check(checkStart?: (input: Input) => Promise<void>): Promise<void> {
     const compression = await findCompression(this.#stored)
     await checkStart?.(this)
@@ -134,12 +146,16 @@ export function isStdin(path: string | undefined): path is undefined | '-' {
   return path === undefined || path === '-'
 }
 
-/** Where the file on stdin begins, once {@link makeStdinRepeatable} has found that out. */
+/**
+ * The position at which the input begins in a file on stdin, once {@link makeStdinRepeatable} has
+ * determined it.
+ */
 let stdinStart: number | undefined
 
 /**
- * Lets every later reading of a file on stdin begin where its descriptor stands now. Node cannot ask for that position, so the
- * bytes behind it are counted. Returns their number, or undefined for a pipe or a terminal.
+ * If stdin is a file, makes every later read of it begin at the descriptor's current position. Node
+ * cannot query that position, so the remaining bytes are read and counted. Returns their number, or
+ * undefined for a pipe or a terminal.
  */
 export function makeStdinRepeatable(): number | undefined {
   const size = process.stdin instanceof ReadStream ? sizeOfFile(0) : undefined
@@ -153,14 +169,20 @@ export function makeStdinRepeatable(): number | undefined {
   return size - stdinStart
 }
 
-/** Node reads a file on stdin in small chunks, each of which is handed over by another thread. */
+/**
+ * Returns the chunks of stdin. If it is a file, it is read directly, because Node's stream reads
+ * small chunks, each through another thread.
+ */
 function stdinStream(): Chunks {
   const stdin: Readable = process.stdin
   if (!(stdin instanceof ReadStream)) return stdin
   return chunksOf(0, { autoClose: false, start: stdinStart })
 }
 
-/** A regular file waits for no writer, so this thread reads it, into one buffer. */
+/**
+ * Returns the chunks of an open descriptor. A regular file never waits for a writer, so it is read
+ * synchronously, into one reused buffer.
+ */
 function chunksOf(
   fd: number,
   { autoClose, start }: { readonly autoClose: boolean; readonly start?: number | undefined },
@@ -198,7 +220,10 @@ function sizeOfFile(fd: number): number | undefined {
   }
 }
 
-/** Asks for a further byte only while all before it match, because a short first line of a pipe must not wait for more. */
+/**
+ * Detects the compression from the magic bytes. It asks for another byte only while all before it
+ * match, because a short first line in a pipe must not wait for more input.
+ */
 async function findCompression(
   source: ReadAhead,
 ): Promise<(typeof COMPRESSIONS)[number] | undefined> {
@@ -215,7 +240,8 @@ async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer
   const compression = await findCompression(source)
   if (compression === undefined) return yield* source
   const plain = compression.open()
-  // The errors of both streams reach the reader of the last one.
+  // `pipeline` passes the errors of both streams to the reader of `plain`, so its callback has
+  // nothing to do.
   pipeline(Readable.from(copiesOf(source), { objectMode: false }), plain, () => undefined)
   try {
     yield* plain as AsyncIterable<Buffer>
@@ -230,7 +256,7 @@ async function* copiesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
   for await (const chunk of chunks) yield Buffer.from(chunk)
 }
 
-/** Chunks whose beginning can be looked at before they are read. */
+/** A stream of chunks that allows peeking at its beginning without consuming it. */
 class ReadAhead implements AsyncIterable<Buffer> {
   readonly #source: AsyncGenerator<Buffer, void, void>
   #ahead: Buffer[] = []

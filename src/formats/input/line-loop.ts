@@ -1,7 +1,12 @@
+/**
+ * The fast path of formats/input/lines.ts: a loop in WebAssembly (`packages/loops/lines.c`) that
+ * splits input lines into keys and values. TypeScript handles every line that the loop leaves.
+ */
 import type { Views } from '../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../base/platform/loops.ts'
 import { type InputTable, ROW_NUMBERS } from '../../records/input-table.ts'
 
+/** The functions that `lines.c` exports. */
 interface Calls {
   readonly linesMemory: () => number
   readonly linesSplit: (
@@ -14,7 +19,10 @@ interface Calls {
   ) => number
 }
 
-/** These sizes and indexes are those of `packages/loops/lines.c`. */
+/**
+ * These sizes and indexes must match `packages/loops/lines.c`. `USED_BYTES`, `HAS_KEYS` and `ROWS`
+ * are indexes into its array of results.
+ */
 const INPUT_BYTES = 64 * 1024
 const MAX_ROWS = 2048
 const SEPARATOR_BYTES = 64
@@ -22,7 +30,10 @@ const USED_BYTES = 0
 const HAS_KEYS = 1
 const ROWS = 2
 
-/** Undefined where WebAssembly cannot run, for a delimiter of several bytes, and for a very long separator. */
+/**
+ * Returns the loop, or undefined if WebAssembly cannot run, the delimiter has several bytes, or the
+ * separator is too long.
+ */
 export function findLineLoop(
   delimiter: Buffer,
   separator: Buffer = Buffer.alloc(0),
@@ -36,7 +47,7 @@ export function findLineLoop(
 export class LineLoop {
   readonly #calls: Calls
   readonly #numbers: Int32Array
-  /** The separator and the input in the module's memory. */
+  /** The part of the module's memory that holds the separator, followed by the input. */
   readonly #bytes: Uint8Array
   readonly #delimiter: number
   readonly #separator: Buffer
@@ -49,7 +60,10 @@ export class LineLoop {
     this.#separator = separator
   }
 
-  /** Adds some of the complete lines from `start` on, or none if the first is too long. Returns where the next line begins. */
+  /**
+   * Adds some of the complete lines from the position `start` on to the table, or none if the first
+   * is too long. Returns the position at which the next line begins.
+   */
   split(window: Views, start: number, dropsReturns: boolean, to: InputTable): number {
     const length = Math.min(window.length - start, INPUT_BYTES)
     this.#bytes.set(this.#separator)
@@ -73,7 +87,7 @@ export class LineLoop {
     return start + size
   }
 
-  /** Whether one of those lines has the separator. */
+  /** Whether some line of the last {@link split} had the key separator. */
   get hasKeys(): boolean {
     return this.#numbers[HAS_KEYS] !== 0
   }

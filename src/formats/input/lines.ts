@@ -1,3 +1,7 @@
+/**
+ * Reads plain lines as records, which is the default input of `append`. It also parses the flags
+ * that give separators and headers.
+ */
 import { isUtf8 } from 'node:buffer'
 import type { Views } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -18,18 +22,18 @@ const TAB = 0x09
 const BLANK = 0x20
 
 /**
- * What the bytes of lines are taken for:
+ * How the bytes of the lines are treated:
  *
  *   bytes  every byte is part of a record
- *   clean  the same, but for a byte order mark and the CR of each CR LF
- *   text   text in a charset, which becomes UTF-8 without those two
+ *   clean  the same, except for a byte order mark and the CR of each CR LF
+ *   text   text in a charset, which is converted to UTF-8 without those two
  */
 export type LineForm = 'bytes' | 'clean' | 'text'
 
 export interface LineOptions extends OriginOptions {
-  /** Ends a line in place of a line feed. */
+  /** The bytes that end a line, if that is not a line feed. */
   readonly delimiter?: Buffer | undefined
-  /** Separates key and value; a line without it has a null key. */
+  /** The bytes between key and value. A line without them has a null key. */
   readonly separator: Buffer | undefined
   readonly form: LineForm
   readonly onNote: (text: string) => void
@@ -45,9 +49,12 @@ export class LineReader implements TextReader {
   readonly #options: LineOptions
   #loop: LineLoop | undefined
   #hasKeys = false
-  /** A carriage return before the line feed is not part of the line. */
+  /** Whether a carriage return before the line feed is dropped. */
   readonly #dropsReturns: boolean
-  /** The same for a last line without a line feed, where a carriage return is otherwise a byte like any other. */
+  /**
+   * Whether a carriage return is also dropped from a last line that has no line feed. That is so
+   * for text, and if the first line ended in CR LF.
+   */
   #dropsLastReturn: boolean
 
   constructor(options: LineOptions) {
@@ -100,7 +107,10 @@ export class LineReader implements TextReader {
     }
   }
 
-  /** Returns false if the loop leaves the next line to TypeScript. */
+  /**
+   * Adds lines with the fast loop in WebAssembly. Returns false if it has added none, and leaves
+   * the next line to TypeScript.
+   */
   #addInLoop(loop: LineLoop, window: Views, to: InputTable): boolean {
     const before = to.count
     this.position = loop.split(window, this.position, this.#dropsReturns, to)
@@ -111,7 +121,10 @@ export class LineReader implements TextReader {
     return to.count > before
   }
 
-  /** A last line without a delimiter may show that the input has other delimiters than the user thinks. */
+  /**
+   * Checks a last line that has no delimiter, which may show that the input has other delimiters
+   * than the user thinks.
+   */
   #checkUnended(line: Buffer): void {
     const { delimiter, onNote } = this.#options
     if (delimiter === undefined) {
@@ -132,7 +145,10 @@ export class LineReader implements TextReader {
   }
 }
 
-/** Whether bytes are a text that goes on after a carriage return. Binary data has other control characters too. */
+/**
+ * Whether the bytes are text that continues after a carriage return. Binary data would have other
+ * control characters too.
+ */
 function hasLinesOfReturns(bytes: Buffer): boolean {
   return (
     bytes.subarray(0, -1).includes(CARRIAGE_RETURN) &&
@@ -147,7 +163,10 @@ export function isBlankLine(table: InputTable, row: number): boolean {
   return table.bytesOf(row, VALUE)?.every((byte) => byte === BLANK || byte === TAB) === true
 }
 
-/** Where `part` first stands between `start` and `end`, or -1. Keys are short, so a loop is quicker than a call. */
+/**
+ * Returns the first position of `part` in `[start, end)`, or -1. Keys are short, so a loop is
+ * faster than a call of `indexOf`.
+ */
 function indexIn(bytes: Buffer, start: number, end: number, part: Buffer): number {
   const first = part[0]
   for (let at = start, last = end - part.length; at <= last; at++) {
@@ -161,7 +180,10 @@ function indexIn(bytes: Buffer, start: number, end: number, part: Buffer): numbe
 
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', r: '\r', n: '\n', 0: '\0', '\\': '\\' }
 
-/** The bytes of a separator or a delimiter as it is typed. `\t`, `\r`, `\n`, `\0` and `\x1f` are escapes; `\\` is a backslash. */
+/**
+ * Converts a separator or delimiter, as the user typed it, to bytes. `\t`, `\r`, `\n`, `\0` and
+ * `\x1f` are escapes, and `\\` is a backslash.
+ */
 export function parseSeparator(text: string): Buffer {
   const bytes = Buffer.from(text)
     .toString('latin1')
@@ -173,7 +195,7 @@ export function parseSeparator(text: string): Buffer {
   return Buffer.from(bytes, 'latin1')
 }
 
-/** Header of `--header`: `key=value`, or `key` for a null value. */
+/** Parses the argument of `--header`: `key=value`, or `key` for a null value. */
 export function parseHeader(text: string): { readonly key: Buffer; readonly value: Buffer | null } {
   const at = text.indexOf('=')
   const key = at === -1 ? text : text.slice(0, at)

@@ -1,9 +1,10 @@
 import { listed } from './record.ts'
 
 /**
- * The names of columns, with a number after each repeated one: `total`, `total_2`. A JSON object would keep only one of them.
+ * Makes the column names of an input table unique, by numbering each repetition: `total`,
+ * `total_2`. A JSON object would keep only one of them.
  *
- * @param names undefined for an empty column
+ * @param names The names; undefined for an empty column.
  */
 export function distinctNames<Name extends string | undefined>(
   names: readonly Name[],

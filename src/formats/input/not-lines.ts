@@ -1,3 +1,8 @@
+/**
+ * Checks the beginning of an input before `append` reads it as lines. It catches the common
+ * mistakes, such as a segment, an export, indented JSON or a wrong key separator, and names the
+ * flag or command that reads such an input.
+ */
 import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding-lite.js'
 import { InvalidInputError } from '../../base/errors.ts'
 import { countIntactBatches, findFirstBatchSize } from '../../sources/scan/first-batches.ts'
@@ -7,24 +12,27 @@ import type { Input } from './input.ts'
 import { parseSeparator } from './lines.ts'
 import { quoted } from './record.ts'
 
-/** A chunk of this size may end inside the first batch, whose header then has to do. */
+/**
+ * The least size of a chunk that may end inside the first batch. The batch's header alone then
+ * identifies a segment.
+ */
 const MIN_CUT_BATCH_BYTES = 4096
-/** So much of an input is searched for the end of its first line. */
+/** The amount of input that is searched for the end of its first line. */
 const START_BYTES = 16 * 1024
 
-/** So much of an input is searched for the key separator. */
+/** The amount of input that is searched for the key separator. */
 const KEYLESS_BYTES = 256 * 1024
 
 const JSON_EXPORT =
   /^\{(?:"topic":"[^"]*",)?(?:"partition":[^,]*,)?"offset":\d+,"timestamp":-?\d+,"timestampType":/
 const OTHER_EXPORT =
   /^(?:PAR1\p{Cc}|\[\s*\{(?:"topic":"[^"]*","partition":\w+,)?"offset":\d+,"timestamp":-?\d+,"timestampType":|(?:topic.)?(?:partition.)?offset.timestamp.timestampType.key.value)/u
-/** The first line opens a list or an object, and does not close it. */
+/** Matches JSON whose first line opens a list or an object, and does not close it. */
 const INDENTED_JSON = /^\s*(?:\[|(?:\[ *)?\{(?: *".*[[{,])?)[ \t]*\r?\n\s*[-\d"{[]/
-/** UTF-32, or UTF-16 without a byte order mark, in bytes that are read as ISO 8859-1. */
+/** Matches UTF-32, or UTF-16 without a byte order mark, in bytes that are read as ISO 8859-1. */
 const WIDE_TEXT = /^(?:\0\0\xfe\xff|\0?(?:[\t -~]\0){3}|(?:\0\0\0)?(?:[\t -~]\0\0\0){3})/
 
-/** What the user has said about the lines of an input, as it is typed. */
+/** The flags that describe the lines of an input, as the user typed them. */
 export interface LineFlags {
   readonly separator: string | undefined
   readonly delimiter: string | undefined
@@ -32,8 +40,8 @@ export interface LineFlags {
 }
 
 /**
- * Throws InvalidInputError for an input whose lines are evidently not its records. A pipe is judged by its first chunk, because a
- * line must not wait for more.
+ * Throws InvalidInputError for an input whose lines are evidently not its records. A pipe is judged
+ * by its first chunk, because its first line must not wait for more input.
  */
 export async function refuseOtherThanLines(input: Input, flags: LineFlags): Promise<void> {
   const refuse = (kind: string, hint: string): never => {
@@ -66,8 +74,8 @@ export async function refuseOtherThanLines(input: Input, flags: LineFlags): Prom
 }
 
 /**
- * Throws InvalidInputError if the input begins with nothing but lines that lack the key separator. A pipe is held up only until a
- * line has it.
+ * Throws InvalidInputError if no line in the first `KEYLESS_BYTES` of the input has the key
+ * separator. A pipe is delayed only until a line has it.
  */
 export async function refuseWithoutKeys(input: Input, flags: LineFlags): Promise<void> {
   if (flags.separator === undefined) return
@@ -100,7 +108,10 @@ async function isSegment(input: Input): Promise<boolean> {
   return (head.length < size && head.length >= MIN_CUT_BATCH_BYTES) || countIntactBatches(head) > 0
 }
 
-/** The note for an input whose lines may be meant as values, but which another command reads too. */
+/**
+ * Returns a note if the input looks like the output of kafka-console-consumer. It is not refused,
+ * because its lines may be meant as values.
+ */
 export async function otherReaderNote(input: Input): Promise<string | undefined> {
   const start = (await input.start()).subarray(0, START_BYTES)
   if (!isConsoleOutput(start)) return undefined

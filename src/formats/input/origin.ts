@@ -4,17 +4,22 @@ import { SCHEMA_HEADERS } from '../decode/framing.ts'
 import type { InputSchemas, Layout } from './columns.ts'
 import type { YearLastDates } from './dates.ts'
 
-/** Rows are encoded by a schema only after those of other partitions were left out, so the readers note what that step must know. */
+/**
+ * The origin of an input row: its file and line, and the form in which its key and value were
+ * written. If an append has a schema, rows are encoded in a later step
+ * (formats/encode/part-encoder.ts), after those of unwanted partitions are dropped. The readers
+ * therefore attach to each row the facts that this step needs.
+ */
 
 export interface OriginOptions {
-  /** Without them no origins are noted. */
+  /** The schemas of the append. If it has none, no origins are recorded. */
   readonly schemas?: InputSchemas | undefined
   /** The name of the file, if there are several. */
   readonly file?: string | undefined
 }
 
 /**
- * What the bytes of a key or value are:
+ * The form of the bytes of a key or value:
  *
  *   text     a line or a cell, which has no type
  *   string   the contents of a string, in a format that has types
@@ -23,27 +28,36 @@ export interface OriginOptions {
  */
 export type Form = 'text' | 'string' | 'json' | 'row'
 
+/** The facts about the input table that all its rows share. */
 export interface TableOrigin {
-  /** Undefined for an empty column. */
+  /** The names of the columns; undefined for an empty column. */
   readonly names: readonly (string | undefined)[]
   readonly layout: Layout
   readonly dates: YearLastDates
-  /** The columns have types, as in Parquet, so no notation applies to their JSON. */
+  /**
+   * Whether the columns have types, as in Parquet, so that `--native-json` and `--bytea` do not
+   * apply to their JSON.
+   */
   readonly isTyped?: boolean | undefined
-  /** Only CSV and TSV have this. The sample holds the cells of the first rows. */
+  /** The delimiter, and the cells of the first rows. Only CSV and TSV have this field. */
   readonly text?:
     | { readonly delimiter: string; readonly sample: readonly (readonly string[])[] }
     | undefined
 }
 
 export interface RowOrigin extends InputPlace {
-  /** Both are `text` by default. */
+  /** The forms of the key and the value. Both are `text` by default. */
   readonly keyForm?: Form
   readonly valueForm?: Form
-  /** The parsed fields of these names. */
+  /**
+   * The parsed `keyType` and `valueType` columns of an export, which name the types to encode with.
+   */
   readonly keyType?: unknown
   readonly valueType?: unknown
-  /** The texts of the fields of these names. */
+  /**
+   * The `keySchemaId` and `valueSchemaId` columns of an export: the ids of the schemas that the row
+   * was decoded from.
+   */
   readonly keySchemaId?: string | undefined
   readonly valueSchemaId?: string | undefined
   readonly table?: TableOrigin
@@ -58,7 +72,10 @@ export function originOf(table: InputTable, row: number): RowOrigin | undefined 
   return table.origins[row] as RowOrigin | undefined
 }
 
-/** Consumers would believe a header that names the former schema, and not the id before the new bytes. */
+/**
+ * Removes the headers that carry the schema id of a key or value that is encoded anew. Consumers
+ * would prefer such a stale header to the id before the new bytes.
+ */
 export function withoutSchemaIds(headers: Headers, schemas: InputSchemas | undefined): Headers {
   if (schemas === undefined) return headers
   return headers.filter(
