@@ -8,14 +8,14 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
 import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 
-/** The place of a batch in one replica. */
+/** The place of a batch in one replica: its segment and its byte position there. */
 export interface BatchPlace {
-  /** Name of the `.log` file. */
+  /** The name of the `.log` file. */
   readonly file: string
   readonly position: number
 }
 
-/** Bytes of a replica that are no intact batch. */
+/** A range of bytes in a replica that holds no intact batch. */
 export interface DamagedBytes extends BatchPlace {
   readonly bytes: number
   readonly message: string
@@ -23,19 +23,24 @@ export interface DamagedBytes extends BatchPlace {
 
 export type OnDamage = (damage: DamagedBytes) => void
 
-/** The intact batches of one replica, from its log start offset on. It stands before the first until it is advanced. Close it. */
+/**
+ * A cursor over the intact batches of one replica, from its log start offset on, with which `diff`
+ * reads replicas side by side. It reports damaged bytes to a callback and continues after them. It
+ * has no batch until it is first advanced, and must be closed.
+ */
 export class ReplicaCursor {
-  /** As the log directory has checkpointed it, or 0. */
+  /** The log start offset that the log directory has checkpointed, or 0. */
   readonly logStartOffset: bigint
   readonly #walker: PartitionWalk
   readonly #partition: PartitionPath
   readonly #onDamage: OnDamage
-  /** Undefined at the end. It is valid until the cursor advances. */
+  /** The current batch, or undefined at the end. It is valid until the cursor advances. */
   batch: Batch | undefined
   place: BatchPlace | undefined
+  /** The total size of the batches before the current one, for the progress display. */
   bytesPassed = 0
 
-  /** @param from batches that end below it are passed over */
+  /** @param from batches that end below this offset are skipped */
   constructor(partition: PartitionPath, onDamage: OnDamage, from = 0n) {
     this.#partition = partition
     this.#onDamage = onDamage
@@ -77,7 +82,10 @@ export class ReplicaCursor {
     }
   }
 
-  /** An incomplete end of a log that is being written is not damage, and neither is preallocated space. */
+  /**
+   * Reports an incomplete last batch as damage, unless the log is being written or the bytes are
+   * preallocated space.
+   */
   #tail(error: CorruptBatchError): void {
     const { file = '', position = 0, message } = error
     const { fs, dir, root } = this.#partition
@@ -87,14 +95,20 @@ export class ReplicaCursor {
     this.#onDamage({ file: basename(file), position, bytes, message })
   }
 
-  /** Whether both stand at the same bytes, apart from records below a log start offset. */
+  /**
+   * Returns whether the current batches of both cursors have the same bytes, apart from records
+   * below a log start offset.
+   */
   hasBatchOf(other: ReplicaCursor): boolean {
     const [own, theirs] = [this.batch, other.batch]
     if (own === undefined || theirs === undefined) return false
     return isSame(own, theirs) || this.#isCutTo(theirs) || other.#isCutTo(own)
   }
 
-  /** Whether the other replica's batch is the part of this one's from the log start offset on, as `copy` writes it. */
+  /**
+   * Returns whether the other batch equals the part of the current one from the log start offset
+   * on, which is what `copy` writes.
+   */
   #isCutTo(other: Batch): boolean {
     const { batch } = this
     const start = this.logStartOffset
@@ -108,6 +122,7 @@ export class ReplicaCursor {
 }
 
 function isSame(a: Batch, b: Batch): boolean {
-  // The bytes of a compressed batch of magic 0 or 1 hold its offsets; v2 has its own before them.
+  // Comparing the bytes compares the offsets too: a compressed batch of magic 0 or 1 holds them
+  // inside, and one of magic 2 in its header.
   return a.sizeInBytes === b.sizeInBytes && a.buffer.equals(b.buffer)
 }

@@ -1,37 +1,42 @@
+/** Compares two replicas of a partition, called A and B, batch by batch for the `diff` command. */
 import type { Batch } from '../../records/batch.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { type BatchPlace, type OnDamage, ReplicaCursor } from './replica-cursor.ts'
 
+/**
+ * The first batch in which two replicas differ. `file` and `position` are those in A, or in B if
+ * only B has the batch.
+ */
 export interface FirstDifference extends BatchPlace {
-  /** First offset of the batch; `file` and `position` are those of A, or of B if only B has it. */
+  /** The batch's first offset. */
   readonly offset: bigint
-  /** Null if A has nothing there. */
+  /** The batch's place in A, or null if A has nothing at that offset. */
   readonly a: BatchPlace | null
-  /** Null if B has nothing there. */
+  /** The batch's place in B, or null if B has nothing at that offset. */
   readonly b: BatchPlace | null
 }
 
 export interface OffsetRange {
   readonly firstOffset: bigint
-  /** Included. */
+  /** The last offset, inclusive. */
   readonly lastOffset: bigint
 }
 
-/** Batches that the other replica does not have, or not with the same bytes. */
+/** The batches of one replica that the other lacks, or has with different bytes. */
 export interface Alone {
-  /** Runs of such batches, in order. */
+  /** The runs of consecutive such batches, in order. */
   readonly ranges: readonly OffsetRange[]
-  /** How many more runs there are than `ranges` lists. */
+  /** The number of further runs that `ranges` does not list. */
   readonly moreRanges: number
   readonly batches: number
   readonly records: number
   readonly bytes: number
 }
 
-/** Bytes of one replica that could not be compared. */
+/** Bytes of one replica that are damaged, and so could not be compared. */
 export interface ReplicaDamage {
   readonly replica: 'a' | 'b'
-  /** Name of the `.log` file. */
+  /** The name of the `.log` file. */
   readonly file: string
   readonly position: number
   readonly bytes: number
@@ -39,36 +44,41 @@ export interface ReplicaDamage {
 }
 
 export interface ReplicaDiff {
-  /** They have the same batches, and nothing in them is damaged. */
+  /** Whether both replicas have the same batches, and neither is damaged. */
   readonly same: boolean
   /**
-   * Last offset up to which both agree from where the later of them begins; null if they agree on nothing. What follows
-   * it in either would have to be removed to make them agree again.
+   * The last offset up to which both replicas agree, from where the later of them begins. Null if
+   * they agree on nothing. Everything after it would have to be removed from either to make them
+   * agree again.
    */
   readonly commonOffset: bigint | null
-  /** Leader epoch of the batch with `commonOffset`. */
+  /** The leader epoch of the batch that holds `commonOffset`. */
   readonly commonEpoch: number | null
   readonly firstDifference: FirstDifference | null
   readonly onlyA: Alone
   readonly onlyB: Alone
-  /** In the order of the offsets. What was there in the other replica is in `onlyA` or `onlyB`. */
+  /**
+   * The damage, in the order of the offsets. The other replica's batches at those offsets are
+   * counted in `onlyA` or `onlyB`.
+   */
   readonly damage: readonly ReplicaDamage[]
-  /** How many more there are than `damage` lists. */
+  /** The number of further damaged ranges that `damage` does not list. */
   readonly moreDamage: number
 }
 
-/** A partition of two log directories. */
+/** The result for one partition when two log directories are compared. */
 export type PartitionDiff =
   | (ReplicaDiff & { readonly partition: string })
   | { readonly partition: string; readonly onlyIn: 'a' | 'b' }
 
 const MAX_RANGES = 1000
+/** The maximum number of damaged ranges that a result lists. */
 export const MAX_DAMAGE = 1000
 
 /**
- * Compares two replicas batch by batch in offset order, by all bytes of each batch; how they are cut into segments does not
- * matter, and what is below a log start is left out. Damage is passed and reported. Yields how many bytes of both it has
- * passed.
+ * Compares two replicas in offset order, by all bytes of each batch. The division into segments
+ * does not matter, and records below a log start offset are ignored. Damage is reported and
+ * skipped. Yields the number of bytes read from both so far.
  */
 export function* diffReplicas(
   replicaA: PartitionPath,
@@ -86,9 +96,11 @@ export function* diffReplicas(
 }
 
 /**
- * Reads any number of replicas side by side, each of them once, and closes them. Yields how many bytes it has passed.
+ * Reads any number of replicas side by side, each once, and closes their cursors. Yields the number
+ * of bytes read so far.
  *
- * @param step gets the smallest last offset of their batches; the replicas whose batch ends there advance afterwards
+ * @param step is called with the smallest last offset among the current batches. The cursors whose
+ * batch ends there advance afterwards.
  */
 export function* walkReplicas(
   cursors: readonly ReplicaCursor[],
@@ -121,7 +133,10 @@ class Comparison {
   readonly #b: ReplicaCursor
   readonly #onlyA = new AloneBatches()
   readonly #onlyB = new AloneBatches()
-  /** Offsets below it are in one replica only because it begins earlier. */
+  /**
+   * The first offset of the replica that begins later. A batch below it is in one replica only
+   * because that one begins earlier.
+   */
   #sharedFrom: bigint | undefined
   #common: { readonly offset: bigint; readonly epoch: number } | undefined
   #differs = false
@@ -182,7 +197,10 @@ class DamageList {
   }
 }
 
-/** Joins ranges of offsets into runs, and keeps the first of those. */
+/**
+ * Merges consecutive ranges of offsets into runs. It lists the first {@link MAX_RANGES} runs, and
+ * only counts the rest.
+ */
 export class OffsetRuns {
   readonly #ranges: { firstOffset: bigint; lastOffset: bigint }[] = []
   #open: { firstOffset: bigint; lastOffset: bigint } | undefined
@@ -198,7 +216,7 @@ export class OffsetRuns {
     else this.#more++
   }
 
-  /** The next range begins a new run. */
+  /** Ends the current run, so that the next range begins a new one. */
   end(): void {
     this.#open = undefined
   }

@@ -15,51 +15,77 @@ import { HeaderCheck } from '../../sources/scan/header-check.ts'
 import { type BatchPlace, type DamagedBytes, ReplicaCursor } from './replica-cursor.ts'
 import { MAX_DAMAGE } from './replica-diff.ts'
 
-/** Offsets of a replica that are damaged, or gone although nothing should have removed them. */
+/**
+ * Offsets of a replica that are damaged, or that are missing although nothing should have removed
+ * them.
+ */
 export interface DamagedOffsets {
   readonly firstOffset: bigint
-  /** Included. Null if it is not known, as at the end of a log. */
+  /** The last offset, inclusive. Null if it is unknown, as at the end of a log. */
   readonly lastOffset: bigint | null
-  /** Where the damaged bytes begin; null if the batches are gone. */
+  /** The place where the damaged bytes begin, or null if the batches are missing altogether. */
   readonly place: BatchPlace | null
   readonly message: string
 }
 
-/** Why a replica lacks an offset. `removed` is by retention or compaction, and `incomplete` by another rewrite, such as an erasure. */
+/**
+ * The reason why a replica lacks an offset:
+ * - `removed`: retention or compaction has removed it.
+ * - `incomplete`: another rewrite, such as `erase`, has removed it.
+ * - `damaged`: it lies in damaged bytes or in a lost range.
+ * - `behind`: the log ends before it.
+ */
 export type Absence = 'removed' | 'incomplete' | 'damaged' | 'behind'
 
-/** A cursor that also knows what lies before its batch, and so can tell why its replica lacks an offset. */
+/**
+ * A {@link ReplicaCursor} that also keeps track of the gap and the leader epoch before its current
+ * batch. It can therefore say why its replica lacks an offset that another replica has, and it
+ * collects the replica's damage on the way.
+ */
 export class ReplicaLog extends ReplicaCursor {
   /** The first offset that retention has left. */
   readonly startOffset: bigint
   readonly damage: DamagedOffsets[] = []
-  /** How many more there are than `damage` lists. */
+  /** The number of further damaged ranges that `damage` does not list. */
   moreDamage = 0
-  /** How many offsets cannot be read, without those of damage whose end is not known. */
+  /**
+   * The number of offsets that cannot be read, not counting damage whose last offset is unknown.
+   */
   unreadableOffsets = 0n
-  /** The leader epoch of the batch, or at the end of the last one. A damaged epoch is corrected. */
+  /**
+   * The leader epoch of the current batch, or of the last batch once the log has ended. A damaged
+   * epoch is corrected.
+   */
   epoch = NO_PARTITION_LEADER_EPOCH
   readonly #missing: MissingOffsets
-  /** It is reported with the first batch. */
+  /**
+   * The offsets that are lost before the first segment. They are reported when the cursor reaches
+   * the first batch.
+   */
   #lostStart: MissingRange | undefined
   readonly #lastEpoch: number
   readonly #lastSegment: bigint
   readonly #epochs: readonly EpochEntry[]
   readonly #check: HeaderCheck
-  /** The first damage that the cursor passed on its way to the batch. */
+  /** The first damage that the cursor skipped on its way to the current batch. */
   readonly #passed: { damage?: DamagedBytes | undefined }
   #previousEpoch = NO_PARTITION_LEADER_EPOCH
   /** The offset after the previous batch. */
   #nextOffset: bigint
+  /** The damage or loss just before the current batch, if any was reported. */
   #gap: DamagedOffsets | undefined
+  /**
+   * Whether the current gap was judged again, with the knowledge that another replica has records
+   * in it.
+   */
   #isJudgedByReplica = false
-  /** The offset after those that are lost at the log end. */
+  /** The offset after those that are lost at the log end, or 0 if none are. */
   #lostTo = 0n
   #segment = { file: '', baseOffset: 0n }
   #records: Iterator<LogRecord, void> | undefined
   #record: LogRecord | void = undefined
 
-  /** @param from the log counts as beginning there */
+  /** @param from the offset at which the log is taken to begin */
   constructor({ path: partition, lastEpoch }: Pick<Replica, 'path' | 'lastEpoch'>, from = 0n) {
     const passed: { damage?: DamagedBytes | undefined } = {}
     super(partition, (damage) => (passed.damage ??= damage), from)
@@ -118,7 +144,10 @@ export class ReplicaLog extends ReplicaCursor {
     })
   }
 
-  /** No checksum covers the leader epoch, and a flipped bit in it must not pass for a divergence. */
+  /**
+   * Corrects and reports a damaged leader epoch. No checksum covers it, and a flipped bit must not
+   * be mistaken for a divergence.
+   */
   #checkEpoch(batch: Batch, place: BatchPlace): void {
     const end = place.position + batch.sizeInBytes
     const right = this.#check.correctEpoch(batch, { segment: this.#segment.baseOffset, end })
@@ -128,7 +157,7 @@ export class ReplicaLog extends ReplicaCursor {
     this.#report({ firstOffset: batch.baseOffset, lastOffset: batch.lastOffset, place, message })
   }
 
-  /** Where the offsets end that lie between the previous batch and this one. */
+  /** The end, exclusive, of the offsets between the previous batch and the current one. */
   get #gapEnd(): bigint {
     return this.batch?.baseOffset ?? this.#lastSegment
   }
@@ -154,7 +183,10 @@ export class ReplicaLog extends ReplicaCursor {
     else this.moreDamage++
   }
 
-  /** The first record of the batch from an offset on. The offsets that are asked for must not decrease. */
+  /**
+   * Returns the first record of the current batch at or after an offset. The offsets of successive
+   * calls must not decrease.
+   */
   recordFrom(offset: bigint): LogRecord | undefined {
     const from = offset > this.startOffset ? offset : this.startOffset
     if (this.#records === undefined) {
@@ -167,20 +199,26 @@ export class ReplicaLog extends ReplicaCursor {
     return this.#record ?? undefined
   }
 
-  /** Whether the epochs of this replica rule out that it ever had, or will have, a record of this epoch at this offset. */
+  /**
+   * Returns whether this replica's leader epochs rule out that it ever had, or will have, a record
+   * of this epoch at this offset.
+   */
   contradicts(offset: bigint, epoch: number): boolean {
     if (epoch === NO_PARTITION_LEADER_EPOCH || this.epoch === NO_PARTITION_LEADER_EPOCH)
       return false
     if (epoch < this.#previousEpoch) return true
     if (this.batch !== undefined && epoch > this.epoch) return true
-    // Compaction and damage leave the checkpoint as the only witness of where an epoch began.
+    // After compaction or damage, only the checkpoint still shows where an epoch began.
     return (
       epoch < (this.batch === undefined ? this.#lastEpoch : this.epoch) &&
       this.#epochs.some((each) => each.epoch > epoch && each.startOffset <= offset)
     )
   }
 
-  /** Says why it lacks an offset that another replica with the same history has, and reports a gap that nothing explains. */
+  /**
+   * Returns why this replica lacks an offset that another replica with the same history has. A gap
+   * that has no explanation is added to `damage`.
+   */
   explainAbsence(offset: bigint): Absence {
     if (offset < this.startOffset) return 'removed'
     const isInGap = offset < this.#gapEnd
@@ -194,7 +232,9 @@ export class ReplicaLog extends ReplicaCursor {
     return this.#missing.isCompacted ? 'removed' : 'incomplete'
   }
 
-  /** Whether the offset is among the {@link unreadableOffsets}. */
+  /**
+   * Returns whether the offset is in the current gap, and so among the {@link unreadableOffsets}.
+   */
   isUnreadable(offset: bigint): boolean {
     return this.#gap !== undefined && offset >= this.#nextOffset && offset < this.#gapEnd
   }

@@ -1,3 +1,8 @@
+/**
+ * Compares all replicas of a partition for `diff` on a cluster, and counts for each the records
+ * that would be lost if it became the leader. The best replica is the one that reading commands
+ * choose (sources/locate/replicas.ts).
+ */
 import { isDeepStrictEqual } from 'node:util'
 import type { LogRecord } from '../../records/record.ts'
 import type { Replica as RankedReplica } from '../../sources/locate/replicas.ts'
@@ -10,14 +15,19 @@ import {
 } from './replica-diff.ts'
 import { type DamagedOffsets, ReplicaLog } from './replica-log.ts'
 
-/** Records that other replicas hold intact. Each counts once, and transaction markers do not count. */
+/**
+ * The records that a replica lacks and that other replicas hold intact. Each counts once, and
+ * transaction markers do not count.
+ */
 export interface Loss {
   readonly records: number
-  /** How many of them are only in replicas that have diverged from the best one. */
+  /**
+   * The number of those records that are only in replicas which have diverged from the best one.
+   */
   readonly divergedRecords: number
-  /** Their offsets, in order. */
+  /** The offsets of the records, in order. */
   readonly ranges: readonly OffsetRange[]
-  /** How many more ranges there are than `ranges` lists. */
+  /** The number of further ranges that `ranges` does not list. */
   readonly moreRanges: number
 }
 
@@ -28,32 +38,38 @@ export interface Divergence {
   readonly epoch: number
 }
 
-/** What the comparison with the other replicas of its partition shows of a replica. */
+/** The result of comparing a replica with the other replicas of its partition. */
 export interface ReplicaVerdict {
   /** The first that applies of `damaged`, `diverged`, `incomplete` and `behind`, or else `complete`. */
   readonly state: 'complete' | 'behind' | 'incomplete' | 'diverged' | 'damaged'
   readonly divergence: Divergence | null
-  /** What electing it would lose. */
+  /** The records that would be lost if this replica were elected leader. */
   readonly lost: Loss
-  /** Records of other replicas that its retention or compaction has removed. They do not count as lost. */
+  /**
+   * The number of records of other replicas that retention or compaction has removed from this one.
+   * They do not count as lost.
+   */
   readonly removedRecords: number
   readonly damage: readonly DamagedOffsets[]
-  /** How many more there are than `damage` lists. */
+  /** The number of further damaged ranges that `damage` does not list. */
   readonly moreDamage: number
-  /** The directories of other replicas that hold batches intact which are damaged here. */
+  /**
+   * The directories of other replicas that have intact copies of the batches which are damaged in
+   * this one.
+   */
   readonly repairFrom: readonly string[]
 }
 
 export interface ReplicaLosses {
-  /** In the order of the replicas. */
+  /** One verdict for each replica, in their order. */
   readonly verdicts: readonly ReplicaVerdict[]
-  /** What electing an empty replica would lose. */
+  /** The records that would be lost if an empty replica were elected leader. */
   readonly everything: Loss
-  /** How many offsets are damaged in the best replica and intact in none. */
+  /** The number of offsets that are damaged in the best replica and intact in none. */
   readonly unreadableOffsets: bigint
 }
 
-/** A batch or a single record, and the replicas that hold it. */
+/** A batch or a single record, with the replicas that hold it. */
 interface Held extends OffsetRange {
   readonly epoch: number
   readonly records: number
@@ -61,9 +77,10 @@ interface Held extends OffsetRange {
 }
 
 /**
- * Compares all replicas of a partition in one pass, and counts what each lacks. Yields how many bytes it has passed.
+ * Reads all replicas of a partition side by side, and counts what each lacks. Yields the number of
+ * bytes read so far.
  *
- * @param ranked with the best one first
+ * @param ranked the replicas, the best first
  */
 export function* replicaLosses(
   ranked: readonly RankedReplica[],
@@ -87,7 +104,7 @@ class Comparison {
   readonly #replicas: readonly Replica[]
   readonly #best: Replica | undefined
   readonly #everything = new LossCount()
-  /** The offsets below it have been compared. */
+  /** The first offset that has not been compared yet. */
   #nextOffset = 0n
 
   constructor(replicas: readonly Replica[]) {
@@ -106,7 +123,11 @@ class Comparison {
     this.#nextOffset = lastOffset + 1n
   }
 
-  /** Records are decoded only where the batches differ, or where a log starts inside a batch. */
+  /**
+   * Returns the current batch if all holders have it identically, so that it can be counted as a
+   * whole. Returns undefined if the batches differ or a log starts inside the batch, and only then
+   * are records decoded.
+   */
   #sharedBatch(holders: Replica[], lastOffset: bigint): Held | undefined {
     const first = holders[0]?.log
     if (first?.batch === undefined) return undefined
@@ -131,7 +152,11 @@ class Comparison {
     }
   }
 
-  /** @param versions what the replicas have at the same offsets; more than one if they contradict each other */
+  /**
+   * Counts the records against each replica that lacks them.
+   * @param versions the contents that the replicas have at the same offsets. There are several if
+   * replicas contradict each other.
+   */
   #count(versions: readonly Held[]): void {
     for (const held of versions) {
       const others = this.#replicas.filter((each) => !held.holders.includes(each))
@@ -155,7 +180,7 @@ class Comparison {
   }
 }
 
-/** For each offset of the range, the different records that the replicas have there. */
+/** Yields, for each offset of the range, the different records that the replicas have there. */
 function* recordsOf(
   replicas: readonly Replica[],
   firstOffset: bigint,
@@ -189,16 +214,20 @@ function* recordsOf(
   }
 }
 
-/** One replica, and what it was found to lack. */
+/** One replica, with the totals of what it was found to lack. */
 class Replica {
   readonly log: ReplicaLog
   readonly lost = new LossCount()
   readonly #shown: string
+  /** The first place at which this replica contradicts each other replica. */
   readonly #divergences = new Map<Replica | undefined, Divergence>()
+  /** The replicas from which this one's damage could be repaired. */
   readonly #sources = new Set<Replica>()
   #removedRecords = 0
   #shortfall: 'incomplete' | 'behind' | undefined
-  /** How many of its unreadable offsets another replica has, and the last of them. */
+  /**
+   * The number of this replica's unreadable offsets that another replica has, and the last of them.
+   */
   #elsewhere = { count: 0n, lastOffset: -1n }
 
   constructor(found: RankedReplica) {
@@ -206,7 +235,9 @@ class Replica {
     this.#shown = found.path.shown
   }
 
-  /** Whether records that it lacks belong to another history than its own. */
+  /**
+   * Returns whether records that this replica lacks belong to a history that contradicts its own.
+   */
   contradicts({ firstOffset, epoch, holders }: Held, versions: readonly Held[]): boolean {
     return (
       versions.some((each) => each.holders.includes(this)) ||
@@ -215,7 +246,9 @@ class Replica {
     )
   }
 
-  /** Counts records of another history. */
+  /**
+   * Counts records of a contradicting history as lost, and notes the divergence in both replicas.
+   */
   divergeFrom(held: Held, isDiverged: boolean): void {
     this.lost.add(held, isDiverged)
     for (const holder of held.holders) {
@@ -225,7 +258,7 @@ class Replica {
     }
   }
 
-  /** Counts records that fit its own history. */
+  /** Counts missing records that fit this replica's own history. */
   lack(held: Held, isDiverged: boolean): void {
     const absence = this.log.explainAbsence(held.firstOffset)
     if (absence === 'removed') {
@@ -239,7 +272,8 @@ class Replica {
   }
 
   #noteSource({ firstOffset, lastOffset, holders }: Held): void {
-    // Of several versions of an offset, the first is that of the better replica.
+    // If an offset has several versions, only the first counts, which is that of the better
+    // replica.
     if (firstOffset <= this.#elsewhere.lastOffset) return
     this.#elsewhere.lastOffset = lastOffset
     if (this.log.isUnreadable(firstOffset)) this.#elsewhere.count += lastOffset - firstOffset + 1n

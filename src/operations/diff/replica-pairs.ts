@@ -1,3 +1,7 @@
+/**
+ * Runs `diff` on two paths, which are two partition directories or two log directories.
+ * operations/diff/replica-states.ts compares all replicas of a cluster.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { isKafkasOwn, OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -26,21 +30,24 @@ const PAIR_HINT = 'name two partition directories, such as …/orders-0, or two 
 
 /** The replicas of a partition in two log directories. */
 interface ReplicaPair {
-  /** Of the directory, `topic-partition`. */
+  /** The name of the partition directory, such as `orders-0`. */
   readonly name: string
   readonly a: PartitionPath | undefined
   readonly b: PartitionPath | undefined
 }
 
-/** The comparison of two log directories. */
+/** The result of comparing two log directories. */
 export interface RootDiff {
   readonly partitions: readonly PartitionDiff[]
   readonly failures: readonly { readonly partition: string; readonly error: unknown }[]
 }
 
 /**
- * A log directory that is named beside a partition stands for its replica of that partition. An archive of one partition is such a
- * directory too. Throws InvalidArgumentError if it has none.
+ * If a source names a partition and a log directory, returns a source in which that directory's
+ * replica of the partition replaces the directory. An archive of one partition is such a log
+ * directory too. Any other source is returned unchanged.
+ *
+ * Throws InvalidArgumentError if the log directory has no such replica.
  */
 export function withReplicas(source: Source): Source {
   const { fs, chosen, omissions } = source
@@ -125,8 +132,9 @@ function replicaAt(found: ResolvedPath): PartitionPath {
 }
 
 /**
- * Tells the topics that a log directory does not copy because it is a mirror. A mirror writes its own metadata log, and without
- * `--internal` its own offsets of groups.
+ * Returns a test for the topics that a log directory does not copy if it is a mirror, so that they
+ * are not compared. A mirror writes its own metadata log, and without `--internal` its own offsets
+ * of groups.
  */
 function uncopiedTopics(
   { fs }: Source,
@@ -139,7 +147,7 @@ function uncopiedTopics(
     (kind === 'plain' && isKafkasOwn(topic) && (topic === OFFSETS_TOPIC || !present.has(topic)))
 }
 
-/** Every partition that one of the log directories has or should have, those that only B has at the end. */
+/** Pairs the partitions of two log directories by name. Those that only B has come last. */
 function replicaPairs(a: DataRootPath, b: DataRootPath, source: Source): readonly ReplicaPair[] {
   const uncopied =
     source.topic === undefined ? [a, b].map((root) => uncopiedTopics(source, root)) : []

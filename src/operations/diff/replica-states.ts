@@ -1,3 +1,7 @@
+/**
+ * Runs `diff` on the log directories of several brokers: it compares all replicas of each
+ * partition, and gives each a state. operations/diff/replica-pairs.ts compares two paths.
+ */
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
@@ -13,20 +17,29 @@ import { PartitionDeletedError, walkOnListings } from '../../sources/locate/live
 import { survey } from '../../sources/locate/survey.ts'
 
 export interface ReplicaState extends Omit<ReplicaVerdict, 'state'> {
-  /** Null if the `meta.properties` of its log directory cannot be read. */
+  /**
+   * The broker's id, or null if the `meta.properties` of the replica's log directory cannot be
+   * read.
+   */
   readonly broker: number | null
-  /** The partition directory; null if there is none. */
+  /** The partition directory, or null if there is none. */
   readonly path: string | null
-  /** It is the one that the reading commands take. */
+  /** Whether this is the replica that the reading commands choose. */
   readonly isBest: boolean
-  /** Whether the metadata log places the partition on this broker; null if it does not have the partition. */
+  /**
+   * Whether the metadata log places the partition on this broker. Null if the metadata log lacks
+   * the partition.
+   */
   readonly isAssigned: boolean | null
   /**
    * The first that applies of `missing`, `other-topic` (it has another topic id), `damaged`, `diverged`, `incomplete` (records are
    * gone from intact segments, as after an erasure), `behind` and `complete`.
    */
   readonly state: ReplicaVerdict['state'] | 'missing' | 'other-topic'
-  /** Null if it is missing. `lastEpoch` is the leader epoch of the last batch, or -1. */
+  /**
+   * The extent of the log, or null if the replica is missing. `lastEpoch` is the leader epoch of
+   * the last batch, or -1.
+   */
   readonly log: {
     readonly topicId: string | null
     readonly logStartOffset: bigint
@@ -36,15 +49,20 @@ export interface ReplicaState extends Omit<ReplicaVerdict, 'state'> {
 }
 
 export interface PartitionStates {
-  /** `topic-partition` */
+  /** The partition's name, such as `orders-0`. */
   readonly partition: string
-  /** Every replica is complete, and no offset is unreadable. */
+  /** Whether every replica is complete, and no offset is unreadable. */
   readonly same: boolean
-  /** Ranked, with the best first. */
+  /** The replicas, ranked with the best first. */
   readonly replicas: readonly ReplicaState[]
-  /** Brokers whose replica was not compared, because its log directory was not named. */
+  /**
+   * The brokers whose replica was not compared, because its log directory was not among the paths.
+   */
   readonly unnamedBrokers: readonly number[]
-  /** How many offsets the best replica once had that are now intact in none. They are in no count of lost records. */
+  /**
+   * The number of offsets that the best replica once had and that are intact in no replica. No
+   * count of lost records includes them.
+   */
   readonly unreadableOffsets: bigint
 }
 
@@ -52,7 +70,10 @@ export interface ClusterDiff extends Pick<RootDiff, 'failures'> {
   readonly partitions: readonly PartitionStates[]
 }
 
-/** Compares the replicas of each partition of a cluster. Throws InvalidArgumentError unless the paths are of several of its nodes. */
+/**
+ * Compares the replicas of each partition of a cluster. Throws InvalidArgumentError unless the
+ * paths belong to several of its nodes.
+ */
 export async function clusterDiffOf(
   source: Source,
   options: OperationOptions,
@@ -81,7 +102,10 @@ export async function clusterDiffOf(
   return { partitions, failures }
 }
 
-/** The directories of one partition stand for that partition of their log directories. */
+/**
+ * If the paths are directories of the same partition, returns a source of their log directories
+ * that selects this partition. Any other source is returned unchanged.
+ */
 function withLogDirectories(source: Source): Source {
   const { named, paths, fs } = source
   const replicas = named.filter((each) => each.kind === 'partition')
@@ -110,7 +134,10 @@ function needCluster({ cluster, clusters, named }: Source): ClusterPaths {
   return fail(`${foreign?.shown} is not of the same cluster as ${roots[0]?.shown}`)
 }
 
-/** The metadata log counts only if it is asked for, because the nodes of a healthy cluster stop at different offsets of it. */
+/**
+ * Returns the partitions to compare. The metadata log is compared only if it is asked for, because
+ * the nodes of a healthy cluster stop at different offsets of it.
+ */
 function chosenIn(cluster: ClusterPaths, choice: TopicChoice): readonly PartitionReplicas[] {
   const absent = cluster.layout.absentPartitions().map(({ name, topic, partition }) => ({
     name,
@@ -160,7 +187,10 @@ function bytesOf({ replicas }: PartitionReplicas): number {
   return replicas.filter(isCompared).reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** The brokers that the metadata log gives a partition, and those of them whose replica is not among the paths. */
+/**
+ * The brokers to which the metadata log assigns a partition, and those whose replica was not found:
+ * `missing` if the log directory that should have it was named, and otherwise `unnamed`.
+ */
 interface Placement {
   readonly assigned: readonly number[] | undefined
   readonly missing: readonly number[]

@@ -1,3 +1,7 @@
+/**
+ * Selects the groups whose offsets `groups --reset-offsets` resets, both on a stopped node and on a
+ * running cluster.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { ReplayedGroup } from '../../internal-topics/groups/replay.ts'
 import { naturalOrder } from '../../base/text/natural-order.ts'
@@ -5,7 +9,10 @@ import type { FoundGroups, GroupToReset } from './plan.ts'
 
 type KnownGroup = GroupToReset & Pick<ReplayedGroup, 'type' | 'protocolType'>
 
-/** The group that `--group` names, which need not exist yet. Throws InvalidArgumentError for a share group. */
+/**
+ * Returns the group that `--group` names, which need not exist yet. Throws InvalidArgumentError for
+ * a share group.
+ */
 export function namedGroup(groupId: string, known: KnownGroup | undefined): GroupToReset {
   if (known?.type === 'Share') {
     throw new InvalidArgumentError(`${groupId} is a share group, which commits no offsets`, {
@@ -16,7 +23,10 @@ export function namedGroup(groupId: string, known: KnownGroup | undefined): Grou
   return known ?? { groupId, committed: new Map(), notes }
 }
 
-/** The groups that `--all-groups` stands for, in the order of their names. */
+/**
+ * Returns the groups that `--all-groups` selects, sorted by name, with a note for each group that
+ * is no consumer group.
+ */
 export function consumerGroups(known: readonly KnownGroup[]): FoundGroups {
   const all = known.toSorted((a, b) => naturalOrder(a.groupId, b.groupId))
   return {

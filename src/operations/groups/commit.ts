@@ -1,3 +1,7 @@
+/**
+ * Writes the new offsets of `groups --reset-offsets` straight into `__consumer_offsets` on a
+ * stopped node. A group's home is the partition of that topic which holds its records.
+ */
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { offsetRecord } from '../../internal-topics/groups/offset-record.ts'
@@ -17,25 +21,26 @@ import { appendLosses } from '../append/losses.ts'
 import type { GroupToReset, ResetOffset } from './plan.ts'
 
 export interface CommitOptions {
-  /** Write the offsets; otherwise they are only checked. */
+  /** Whether to write the offsets. Otherwise they are only checked. */
   readonly execute: boolean
+  /** Whether the user has confirmed that no broker runs on the directory. */
   readonly brokerIsStopped: boolean
-  /** Milliseconds since 1970: the time of the commit. */
+  /** The time of the commit, in milliseconds since 1970. */
   readonly now: bigint
-  /** Called when all is checked, before the first write. */
+  /** Called after all checks, before the first write. */
   readonly beforeChange?: (() => void) | undefined
 }
 
 /**
- * Appends what a coordinator appends for the OffsetCommit request of an admin client: one batch for each group. The batch also
- * renews the time since which the group is empty.
+ * Appends what a coordinator appends for an admin client's OffsetCommit request: one batch for each
+ * group. The batch also resets the time since which the group is empty.
  *
  * Throws InvalidArgumentError, before anything is written, if a batch is too large for its log, and
  * LossNotAcceptedError if a log is damaged or has lost offsets.
  *
- * @param byHome the offsets for each partition of `__consumer_offsets`
- * @param level of `metadata.version`
- * @returns notes on offsets that are possibly lost
+ * @param byHome the offsets to write into each partition of `__consumer_offsets`
+ * @param level the level of `metadata.version`
+ * @returns notes on offsets that those logs may have lost
  */
 export function commitOffsets(
   byHome: ReadonlyMap<PartitionPath, readonly ResetOffset[]>,
@@ -113,7 +118,8 @@ function batchOf(
 }
 
 function append({ home, writing, batches }: Append): void {
-  // It is read first, because opening the log drops the epoch of a leader that wrote nothing.
+  // The epoch is read first, because opening the log drops the epoch of a leader that wrote
+  // nothing.
   const leaderEpoch = knownEpochs(diskFileSystem, home.dir).at(-1)?.epoch ?? 0
   const writer = PartitionWriter.open(home.dir, writing)
   try {

@@ -12,13 +12,17 @@ import {
 import { openTransactionText } from './open-transactions.ts'
 
 /**
- * Tells what the new end of a log means for its consumers, whichever repair has made it. The groups of a log directory are read
- * once, for all plans and results.
+ * Works out how a repair that has shortened a log affects its consumers: transactions may be left
+ * open, and groups may have committed offsets beyond the new end. All repairs use it. One instance
+ * reads the groups of a log directory once, for all plans and results.
  */
 export class Consequences {
   readonly #groups = new Map<string, KnownGroups | undefined>()
 
-  /** The result with findings on the transactions left open and the groups beyond the end. */
+  /**
+   * Returns the result with added findings on the transactions that are left open and on the groups
+   * beyond the log end.
+   */
   addTo<R extends RepairResult>(result: R, partition: PartitionPath): R {
     const { logEndOffset, logEndOffsetBefore, transactionsLeftOpen } = result
     if (transactionsLeftOpen === undefined && logEndOffset >= logEndOffsetBefore) return result
@@ -36,7 +40,10 @@ export class Consequences {
     }
   }
 
-  /** A partition outside a log directory has no groups. */
+  /**
+   * Yields the messages on groups beyond the log end. A partition outside a log directory has no
+   * groups.
+   */
   *#groupMessages(
     { logEndOffset, logEndOffsetBefore }: RepairResult,
     partition: PartitionPath,
@@ -52,7 +59,8 @@ export class Consequences {
     const known = this.#groups.get(root)
     if (known !== undefined) yield* groupsAhead(partition, known, logEndOffset, when)
     const why = known === undefined ? 'the log directory cannot be read' : known.whyIncomplete
-    // After a crash every log is recovered, and most of them have lost nothing.
+    // The warning is only for a log whose end has moved. After a crash every log is recovered, and
+    // most have lost nothing.
     if (why !== undefined && logEndOffset !== logEndOffsetBefore)
       yield uncheckedGroupsText(partition, why)
   }

@@ -1,3 +1,7 @@
+/**
+ * Finds the groups whose offsets lie beyond the end of a log that a repair has shortened, and words
+ * the findings and the command that resets them.
+ */
 import { join } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
@@ -16,7 +20,7 @@ import type { StoppedNode } from './stored-logs.ts'
 
 const CLUSTER = ['--bootstrap-server', 'HOST:PORT']
 
-/** Where a group continues in the partition. */
+/** The offset at which a group continues in a partition. */
 interface GroupPosition {
   readonly groupId: string
   readonly offset: bigint
@@ -26,16 +30,24 @@ interface GroupPosition {
 /** The groups of a log directory. */
 export interface KnownGroups {
   readonly positionsIn: (partition: PartitionPath) => readonly GroupPosition[]
-  /** Why other groups may read its partitions too; undefined if all are known. */
+  /**
+   * The reason why there may be further groups that read its partitions, or undefined if all are
+   * known.
+   */
   readonly whyIncomplete: string | undefined
   readonly stopped: StoppedNode
 }
 
+/**
+ * Returns whether groups can read a partition. They read neither retired directories, nor the
+ * metadata log, nor the topics that store groups.
+ */
 export function hasConsumers(partition: PartitionPath): boolean {
   const { name, topic } = partition
   return isLivePartitionFolder(name) && topic !== METADATA_TOPIC && !keepsGroups(partition)
 }
 
+/** Replays the topics that store the groups of a log directory. */
 export function readGroups(fs: FileSystem, rootDir: string): KnownGroups {
   const root = needDataRoot(resolvePath(rootDir, fs))
   const partitions = livePartitions({ roots: [root] })
@@ -65,9 +77,9 @@ export function readGroups(fs: FileSystem, rootDir: string): KnownGroups {
 }
 
 /**
- * Names the groups beyond the end of a log, and the command that moves them back. Once the log has grown again, their consumers
- * would skip the new records without an error.
- * @param when the words before the command
+ * Yields a message for each group beyond the end of a log, and one with the command that moves them
+ * back. Once the log has grown again, their consumers would skip the new records without an error.
+ * @param when the words before the command, such as `after the repair`
  */
 export function* groupsAhead(
   partition: PartitionPath,

@@ -1,55 +1,70 @@
+/** Works out a group's new offset in one partition for `groups --reset-offsets`. */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { Whereabouts } from '../../internal-topics/placement/node-layout.ts'
 import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
 
-/** Where a group is to go on in each partition. */
+/** The place at which a group is to continue in a partition. */
 export type ResetGoal =
   | { readonly kind: 'earliest' | 'latest' }
-  /** At the committed offset, even if the log does not have it; without one at the end. */
+  /**
+   * The committed offset, even if the log does not have it. Without a committed offset it is the
+   * log's end.
+   */
   | { readonly kind: 'current' }
   | { readonly kind: 'offset'; readonly offset: bigint }
-  /** At the first record of this time or later, in milliseconds; without one at the end. */
+  /**
+   * The first record at or after this time, in milliseconds. Without such a record it is the log's
+   * end.
+   */
   | { readonly kind: 'time'; readonly timestamp: bigint }
-  /** So many offsets after the committed one; back if it is negative. */
+  /** The committed offset plus `by`, which may be negative. */
   | { readonly kind: 'shift'; readonly by: bigint }
 
 export interface NewOffset {
   readonly offset: bigint
-  /** Why it is not the offset that was asked for, or was not checked. */
+  /** A sentence that says why the offset is not the requested one, or was not checked. */
   readonly note?: string
 }
 
 /** A partition in which a group gets a new offset. */
 export interface ResetTarget extends TopicPartition {
   readonly groupId: string
-  /** Null if the group had committed none. */
+  /** The committed offset, or null if the group has none. */
   readonly offsetBefore: bigint | null
   readonly goal: ResetGoal
 }
 
-/** What ListOffsets answers for a partition. */
+/** The offsets of a partition, as ListOffsets would return them. */
 export interface LogOffsets {
   readonly logStartOffset: bigint
   readonly highWatermark: bigint
-  /** Of the first record at or after the time of the reset, if it has a time and there is such a record. */
+  /**
+   * The offset of the first record at or after the goal's time. Undefined if the goal has no time,
+   * or there is no such record.
+   */
   readonly offsetAtTime: bigint | undefined
 }
 
-/** The offsets of a partition's log, or where the log is if they are not known. */
+/**
+ * Returns the offsets of a partition's log, or the partition's location if its log is not
+ * available.
+ */
 export type LogLookup = (
   place: TopicPartition,
 ) => LogOffsets | { readonly whereabouts: Whereabouts | undefined }
 
-/** Such as `orders-0`. */
+/** Returns a partition's name, such as `orders-0`. */
 export function nameOf({ topic, partition }: TopicPartition): string {
   return partitionFolderName(topic, partition)
 }
 
 /**
- * The offset that a goal stands for in one partition. As in Kafka's tool, one outside of the log is moved to its start or end.
+ * Returns the offset that a goal stands for in one partition. As in Kafka's tool, an offset outside
+ * the log is moved to the log's start or end.
  *
- * Throws InvalidArgumentError if it depends on records that are not here, and for a shift without a committed offset.
+ * Throws InvalidArgumentError if the offset depends on a log that is not available, and for a shift
+ * without a committed offset.
  */
 export function newOffsetOf(target: ResetTarget, logOf: LogLookup): NewOffset {
   const { groupId, goal, offsetBefore } = target
@@ -90,7 +105,10 @@ function withinLog(
   return { offset: highWatermark, note }
 }
 
-/** Only an offset that the user has given can be set for a partition whose log is on another broker. */
+/**
+ * Handles a partition whose log is not available. Only an explicit offset can be set, and only if
+ * the log is on another broker.
+ */
 function withoutLog(
   name: string,
   offset: bigint | undefined,

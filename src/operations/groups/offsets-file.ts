@@ -1,8 +1,9 @@
 /**
- * The CSV file of `--export` and `--from-file`. It has no header, and a row for each offset:
+ * Writes and reads the CSV file of `groups --reset-offsets` with `--export` and `--from-file`. It
+ * is written without a header, with a row for each offset:
  *
- *   topic,partition,offset         if one group is named
- *   group,topic,partition,offset   otherwise
+ *    topic,partition,offset         if one group is named
+ *    group,topic,partition,offset   otherwise
  *
  * Kafka: tools/consumer/group/CsvUtils.java
  */
@@ -17,27 +18,29 @@ import { RowBuffer } from '../../formats/input/row-buffer.ts'
 import { nameOf } from './new-offset.ts'
 
 interface GroupOffset extends TopicPartition {
-  /** Empty in a file without groups. */
+  /** The group, or '' in a file without a group column. */
   readonly groupId: string
   readonly offset: bigint
 }
 
 export interface OffsetRow extends GroupOffset {
-  /** From 1. */
+  /** The line number, from 1. */
   readonly line: number
 }
 
 export interface OffsetsFile {
   readonly path: string
   readonly hasGroups: boolean
-  /** At least one, and no two for the same group and partition. */
+  /** The rows. There is at least one, and no two have the same group and partition. */
   readonly rows: readonly OffsetRow[]
   readonly notes: readonly string[]
 }
 
 const COLUMNS_OF_ONE_GROUP = ['topic', 'partition', 'offset']
 const COLUMNS = ['group', ...COLUMNS_OF_ONE_GROUP]
-/** The names that the columns have in a printed plan and in its JSON. */
+/**
+ * The other names that a header may use: those of the columns in a printed plan and in its JSON.
+ */
 const SYNONYMS = new Map([
   ['groupid', 'group'],
   ['newoffset', 'offset'],
@@ -46,7 +49,7 @@ const MAXIMA = { partition: 2n ** 31n - 1n, offset: 2n ** 63n - 1n }
 const FORMAT_HINT =
   'the rows are group,topic,partition,offset, or topic,partition,offset for one group'
 
-/** The text of a file with these offsets. */
+/** Returns the text of a file with these offsets. */
 export function offsetsCsv(
   offsets: readonly GroupOffset[],
   { hasGroups }: Pick<OffsetsFile, 'hasGroups'>,
@@ -59,9 +62,10 @@ export function offsetsCsv(
 }
 
 /**
- * Reads a file as Kafka's tool writes it, or as an editor or a spreadsheet saves it. A header may put the columns in another order.
+ * Reads a file as Kafka's tool writes it, or as an editor or a spreadsheet saves it. A header may
+ * put the columns in another order.
  *
- * Throws InvalidArgumentError, which names the line, and what {@link readTextFile} throws.
+ * Throws InvalidArgumentError, which names the line, and the errors of {@link readTextFile}.
  */
 export function readOffsetsFile(path: string): OffsetsFile {
   const notes: string[] = []
@@ -76,7 +80,7 @@ export function readOffsetsFile(path: string): OffsetsFile {
         columns = cells.length < COLUMNS.length ? COLUMNS_OF_ONE_GROUP : COLUMNS
       }
       const row = { line, ...offsetOf(cells, columns) }
-      // Old clients had a group with an empty name, which is written in quotes.
+      // An empty group must be written in quotes. Old clients used a group with an empty name.
       if (columns.includes('group') && row.groupId === '' && !written.includes('""')) {
         throw new InvalidArgumentError('the group is empty', {
           hint: 'name the group in every row',
@@ -101,7 +105,9 @@ export function readOffsetsFile(path: string): OffsetsFile {
   return { path, hasGroups: columns.includes('group'), rows: [...rows.values()], notes }
 }
 
-/** The rows of each of these groups that has any, and the names of the file's other groups. */
+/**
+ * Returns the rows of each of these groups that has any, and the names of the file's other groups.
+ */
 export function rowsByGroup(
   { hasGroups, rows }: OffsetsFile,
   groupIds: readonly string[],
@@ -109,7 +115,8 @@ export function rowsByGroup(
   readonly chosen: ReadonlyMap<string, readonly OffsetRow[]>
   readonly others: readonly string[]
 } {
-  // A script with Windows line ends leaves a carriage return in a group's name, and readTextFile makes a line feed of it.
+  // A script with Windows line ends leaves a carriage return in a group's name, and `readTextFile`
+  // turns that into a line feed.
   const byName = Map.groupBy(groupIds, (id) => (hasGroups ? id.replace(/\r\n?/g, '\n') : ''))
   const chosen = new Map<string, readonly OffsetRow[]>()
   const others: string[] = []
@@ -130,9 +137,10 @@ export function rowsByGroup(
 }
 
 /**
- * Puts the file and the line before the message of an InvalidArgumentError that `work` throws.
+ * Runs `work`, and puts the file and the line before the message of any InvalidArgumentError that
+ * it throws.
  *
- * @param hint replaces that of the error
+ * @param hint replaces the error's own hint
  */
 export function atLineOf<T>(path: string, line: number, work: () => T, hint?: string): T {
   try {
@@ -147,7 +155,10 @@ export function atLineOf<T>(path: string, line: number, work: () => T, hint?: st
   }
 }
 
-/** The rows that are not blank, without the empty cells at their ends. */
+/**
+ * Yields the rows that are not blank, without the empty cells at their ends. `written` is the row's
+ * original text.
+ */
 function* filledRows(
   bytes: Buffer,
   path: string,
@@ -165,7 +176,7 @@ function* filledRows(
     const written = bytes.toString('utf8', position, next)
     const cells = Array.from({ length: fields.extent }, (_, field) => {
       const cell = asBuffer(fields.bytesOf(field)).toString()
-      // Blanks inside quotes belong to the name of a group.
+      // Spaces inside quotes belong to a group's name, so only unquoted cells are trimmed.
       return written.includes(inQuotes(cell))
         ? cell
         : cell.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '')
@@ -176,7 +187,10 @@ function* filledRows(
   }
 }
 
-/** Kafka does not quote a group such as `a;b;c;d`, so a regular table proves nothing. The right delimiter sets the offset apart. */
+/**
+ * Detects the delimiter. Kafka does not quote a group such as `a;b;c;d`, so equal numbers of
+ * columns prove nothing. The right delimiter is the one that makes the last cell a number.
+ */
 function findDialect(bytes: Buffer): CsvDialect | undefined {
   const options = { hasHeader: false, columns: undefined, onNote: (): void => undefined }
   const all = DELIMITERS.flatMap(
@@ -190,7 +204,7 @@ function findDialect(bytes: Buffer): CsvDialect | undefined {
   return wide.find(endsWithNumber) ?? wide[0] ?? all[0]
 }
 
-/** Undefined if the row is not a header. */
+/** Returns the column names of a header row, or undefined if the row is not a header. */
 function findColumnNames(cells: readonly string[]): readonly string[] | undefined {
   const names = cells
     .map((cell) => cell.toLowerCase().replace(/[\s#._-]/g, ''))

@@ -1,18 +1,23 @@
+/**
+ * Words the finding for a transaction that a repair leaves without its marker, which blocks
+ * `read_committed` consumers.
+ */
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { TransactionLeftOpen } from '../repair/result.ts'
 import type { CoordinatorView } from '../summary/transaction-coordinator.ts'
 import { markerCommand } from '../../sources/hints.ts'
 
-/** How the coordinator has ended its last transaction, by Kafka's names of its states. */
+/** The outcome of the producer's last transaction, by Kafka's name of the coordinator's state. */
 const OUTCOMES: Readonly<Record<string, TransactionLeftOpen['outcome']>> = {
   CompleteCommit: 'commit',
   CompleteAbort: 'abort',
 }
 
 /**
- * Names a transaction that stops consumers, and the command that ends it. That commits only a transaction which was committed and
- * has kept its records. Undefined if its coordinator is still going to end it.
- * @param when the words before the command
+ * Returns a message on the transaction, with the command that ends it. The command commits only a
+ * transaction that was committed and has kept all its records. Returns undefined if the coordinator
+ * is still going to end the transaction.
+ * @param when the words before the command, such as `after the repair`
  */
 export function openTransactionText(
   { shown }: PartitionPath,

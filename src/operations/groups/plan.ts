@@ -13,55 +13,64 @@ import {
 import { atLineOf, type OffsetsFile, rowsByGroup } from './offsets-file.ts'
 
 /**
- * Plans a reset in two steps, which neither read nor write: `selectTargets` says which logs matter, and `planOffsets` takes their
- * offsets. So the facts may come from a disk or from a cluster.
+ * Plans `groups --reset-offsets` in two steps: `selectTargets` finds the partitions to reset, and
+ * `planOffsets` works out their new offsets. Neither does any I/O, so the facts may come from a
+ * disk or from a running cluster.
  */
 
-/** The partitions of a topic; all of them if none is named. */
+/** Partitions of a topic. If `partitions` is undefined, all of them are meant. */
 export interface TopicScope {
   readonly topic: string
   readonly partitions: readonly number[] | undefined
 }
 
 interface ScopedGoal {
-  /** `committed`: every partition for which the group has an offset. */
+  /**
+   * The partitions to reset. `committed` means every partition for which the group has an offset.
+   */
   readonly scope: readonly TopicScope[] | 'committed'
   readonly goal: ResetGoal
 }
 
-/** Which offsets are to move, and where to. */
+/** The user's choice of which offsets to move, and where to. */
 export type ResetChoice = { readonly groupIds: readonly string[] | 'all' } & (
   | ScopedGoal
   | { readonly file: OffsetsFile }
 )
 
-/** The time that has to be looked up in the logs, if any. */
+/** Returns the time that has to be looked up in the logs, if the goal has one. */
 export function timestampOf(choice: ResetChoice): bigint | undefined {
   return 'goal' in choice && choice.goal.kind === 'time' ? choice.goal.timestamp : undefined
 }
 
 export interface GroupToReset {
   readonly groupId: string
-  /** By topic and partition. */
+  /** The committed offsets, by topic and partition. */
   readonly committed: ReadonlyMap<string, ReadonlyMap<number, { readonly offset: bigint }>>
-  /** On a stopped node, the record without which the new offsets would expire with the old ones. */
+  /**
+   * The record that resets the time since which the group is empty. It is set only on a stopped
+   * node, where the new offsets would otherwise expire with the old ones.
+   */
   readonly emptied?: CoordinatorRecord | undefined
-  /** What the operator should know if the group gets new offsets. */
+  /** Notes for the operator, which apply if the group gets new offsets. */
   readonly notes: readonly string[]
 }
 
 export interface FoundGroups {
   readonly groups: readonly GroupToReset[]
-  /** Which groups are left out. */
+  /** Notes on the groups that are left out. */
   readonly notes: readonly string[]
 }
 
-/** The numbers of a topic's partitions; undefined if there is no such topic. */
+/** Returns the numbers of a topic's partitions, or undefined if there is no such topic. */
 export type TopicLookup = (
   topic: string,
 ) => Pick<ReadonlySet<number>, 'has' | 'keys' | 'size'> | undefined
 
-/** The targets of one group. What is left out has only notes. */
+/**
+ * The partitions to reset for one group, with notes. A selection without targets only carries notes
+ * on what is left out.
+ */
 export interface Selection {
   readonly targets: readonly ResetTarget[]
   readonly notes: readonly string[]
@@ -69,12 +78,15 @@ export interface Selection {
 
 export interface ResetOffset extends TopicPartition {
   readonly groupId: string
-  /** Null if the group had committed none. */
+  /** The committed offset, or null if the group had none. */
   readonly offsetBefore: bigint | null
   readonly offset: bigint
 }
 
-/** Throws InvalidArgumentError for a partition that does not exist, and if a named group or a file gives nothing to reset. */
+/**
+ * Selects the partitions to reset for each group. Throws InvalidArgumentError for a partition that
+ * does not exist, and if a named group or a file gives nothing to reset.
+ */
 export function selectTargets(
   choice: ResetChoice,
   { groups, notes }: FoundGroups,
@@ -88,7 +100,7 @@ export function selectTargets(
   return [{ targets: [], notes }, ...selections]
 }
 
-/** The new offset of each target. Throws what {@link newOffsetOf} throws. */
+/** Returns the new offset of each target. Throws the errors of {@link newOffsetOf}. */
 export function planOffsets(
   selections: readonly Selection[],
   logOf: LogLookup,
@@ -109,7 +121,7 @@ export function planOffsets(
 
 interface Context {
   readonly topics: TopicLookup
-  /** The user has named each group. */
+  /** Whether the user has named the groups with `--group`. */
   readonly isNamed: boolean
 }
 

@@ -18,18 +18,20 @@ export type ResetRequest = ResetChoice & CommitOptions
 
 export interface OffsetReset {
   readonly offsets: readonly ResetOffset[]
-  /** False for a plan. */
+  /** Whether the offsets were written. It is false if they were only planned. */
   readonly executed: boolean
-  /** What the operator should know of the plan, one sentence each. */
+  /** Notes for the operator on the plan, one sentence each. */
   readonly notes: readonly string[]
 }
 
 /**
- * Moves the committed offsets of groups on a stopped node, as `kafka-consumer-groups.sh --reset-offsets` does on a running one.
- * All groups are planned before anything is written, and the offsets of a group are one batch, so it gets all of them or none.
+ * Moves the committed offsets of groups on a stopped node, as `kafka-consumer-groups.sh
+ * --reset-offsets` does on a running one. All groups are planned before anything is written. A
+ * group's offsets are one batch, so it gets all of them or none.
  *
- * Throws PartitionLockedError beside a running broker, InvalidArgumentError where an offset cannot be known or would not hold, and
- * the first damage in a group's partition.
+ * Throws PartitionLockedError if a broker is running, InvalidArgumentError if an offset cannot be
+ * determined or would not last, and the first damage in a group's partition of
+ * `__consumer_offsets`.
  *
  * Kafka: tools/consumer/group/ConsumerGroupCommand.java, resetOffsets
  */
@@ -50,7 +52,8 @@ export function resetOffsets(named: NodePaths, request: ResetRequest): OffsetRes
     groupIds === 'all' ? readAllGroups(stopped, now) : readNamedGroups(groupIds, stopped, now)
   const selections = selectTargets(request, groups, (topic) => named.node.topic(topic)?.partitions)
   const { offsets, notes } = planOffsets(selections, storedLogLookup(stopped, timestampOf(request)))
-  // A dry run needs this too, because it refuses the groups whose partition has other replicas.
+  // A dry run needs this too, because the lookup refuses a group whose partition has other
+  // replicas.
   const byHome = Map.groupBy(offsets, ({ groupId }) => homeOf(groupId, stopped))
   const level = found.image.features.get(METADATA_VERSION_FEATURE)
   const losses = commitOffsets(byHome, groups.groups, level, request)

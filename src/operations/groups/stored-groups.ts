@@ -1,3 +1,7 @@
+/**
+ * Reads the groups that `groups --reset-offsets` is to reset from `__consumer_offsets` on a stopped
+ * node. A group's home is the partition of that topic which holds its records.
+ */
 import { InvalidArgumentError, type KafkatsError } from '../../base/errors.ts'
 import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { emptiedRecord } from '../../internal-topics/groups/renewal.ts'
@@ -16,9 +20,11 @@ export const RUNNING_CLUSTER =
   'start the cluster, and give --bootstrap-server in place of the directory'
 
 /**
- * The groups with these names, which need not exist yet. Each partition of `__consumer_offsets` is replayed once.
+ * Returns the groups with these names, which need not exist yet. Each partition of
+ * `__consumer_offsets` is replayed once.
  *
- * Throws InvalidArgumentError for a share group, what {@link homeOf} throws, and the first damage in a group's partition.
+ * Throws InvalidArgumentError for a share group, the errors of {@link homePartitionOf}, and the
+ * first damage in a group's partition.
  */
 export function readNamedGroups(
   groupIds: readonly string[],
@@ -36,9 +42,10 @@ export function readNamedGroups(
 }
 
 /**
- * The consumer groups that the node keeps, in the order of their names.
+ * Returns the consumer groups that the node stores, sorted by name.
  *
- * Throws InvalidArgumentError if some may be in a log directory that was not named, and the first damage in `__consumer_offsets`.
+ * Throws InvalidArgumentError if some may be in a log directory that was not named, and the first
+ * damage in `__consumer_offsets`.
  */
 export function readAllGroups(stopped: StoppedNode, now: bigint): FoundGroups {
   const { node, logs } = stopped
@@ -93,7 +100,10 @@ function offsetsPartitionCount({ node }: StoppedNode): number {
   return partitions.size
 }
 
-/** The partition of `__consumer_offsets` that holds a group. Throws InvalidArgumentError unless its only replica is in the named directories. */
+/**
+ * Returns the partition of `__consumer_offsets` that holds a group. Throws InvalidArgumentError
+ * unless that has a single replica, which is in the named directories.
+ */
 export function homeOf(groupId: string, stopped: StoppedNode): PartitionPath {
   const { node, logs } = stopped
   const place = {

@@ -16,9 +16,11 @@ export interface StoppedNode {
 }
 
 /**
- * Looks up offsets in the logs of a stopped node. Each log is opened once, however many groups read it.
+ * Returns a function that looks up the offsets of a stopped node's logs, for `groups
+ * --reset-offsets`. Each log is opened once, however many groups read it.
  *
- * The lookup throws InvalidArgumentError if the time lies among records that are only in remote storage.
+ * The function throws InvalidArgumentError if the time lies among records that are only in remote
+ * storage.
  */
 export function storedLogLookup(
   { node, logs }: StoppedNode,
@@ -31,7 +33,8 @@ export function storedLogLookup(
     const isOnlyReplica =
       node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
     const offsets = (log: Log): ReturnType<LogLookup> => {
-      // After a crash the checkpoint is behind, and the only replica moves its high watermark to the log end at once.
+      // After a crash the checkpoint is behind, but a sole replica moves its high watermark to the
+      // log end as soon as it starts.
       if (isOnlyReplica) log.updateHighWatermark(log.logEndOffset)
       return {
         logStartOffset: log.logStartOffset,
@@ -39,7 +42,8 @@ export function storedLogLookup(
         offsetAtTime: timestamp === undefined ? undefined : findOffsetAtTime(name, timestamp, log),
       }
     }
-    // No offset may be committed beyond damage at which recovery will truncate the log.
+    // The log is checked without trusting the indexes, because no offset may be committed beyond
+    // damage at which recovery will truncate the log.
     return inspectLog(path, offsets, { usesUntrimmedIndexes: false })
   }
   const known = new Map<string, ReturnType<LogLookup>>()
@@ -58,7 +62,8 @@ function findOffsetAtTime(name: string, timestamp: bigint, log: Log): bigint | u
       { hint: 'name that storage with --remote LOCATION, or give --to-offset' },
     )
   }
-  // The engine believes the indexes. After a wrong one, the group would skip records.
+  // `Log` trusts the indexes, and a wrong one would make the group skip records, so the offset
+  // comes from this checked search.
   const { found, damage } = searchTime(readOnlyContext(log.fs, log.dir), timestamp, {
     startOffset: log.logStartOffset,
   })

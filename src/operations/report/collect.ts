@@ -1,3 +1,7 @@
+/**
+ * Gathers the data for the `report` command, which writes an HTML page about a partition or a node.
+ * A picture is the data from which the page draws one partition (operations/report/partition.ts).
+ */
 import { resolve } from 'node:path'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { KafkatsError, NotAPartitionError } from '../../base/errors.ts'
@@ -26,38 +30,50 @@ import { WatchedLog } from './watched-log.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { PartitionDeletedError, walkOnListing } from '../../sources/locate/live-partition.ts'
 
-/** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
+/**
+ * The maximum number of partitions that a report draws. Those with findings come first, and then
+ * the largest.
+ */
 const MAX_PICTURES = 30
 
 export interface TopicRow extends TopicSummary {
   readonly rate: RateStats | null
 }
 
-/** Everything that a report shows. Its size depends on the number of topics and groups, not on that of the logs. */
+/**
+ * Everything that a report shows. Its size depends on the number of topics and groups, and not on
+ * the size of the logs.
+ */
 export interface Report {
   readonly info: PathInfo
   readonly madeAt: bigint
   readonly verified: VerifyTotals
   readonly found: FoundList
-  /** Of a log directory, and undefined for a partition; so are groups. */
+  /**
+   * The topics of a log directory. This and `groups` are undefined in the report on a single
+   * partition.
+   */
   readonly topics: readonly TopicRow[] | undefined
   readonly groups: GroupsOfRoot | undefined
   readonly partitions: readonly PartitionPicture[]
   readonly partitionsLeftOut: number
-  /** What could not be read. */
+  /** The errors for what could not be read. */
   readonly errors: readonly KafkatsError[]
 }
 
 export interface ReportOptions {
-  /** In milliseconds, for offsets that expire. */
+  /** The current time in milliseconds, by which committed offsets count as expired. */
   readonly now: bigint
-  /** Records of each drawn partition whose contents are shown. */
+  /** The number of records of each drawn partition whose contents are shown. */
   readonly samples: number
-  /** Runs one part of the work, and shows its progress under a text. */
+  /** Runs one part of the work, and shows its progress under the label `text`. */
   readonly run: <T>(text: string, work: (options: OperationOptions) => Promise<T>) => Promise<T>
 }
 
-/** Looks at a partition directory or the log directories of a node, as info, verify, topics, groups, segments and transactions do. */
+/**
+ * Examines a partition directory or the log directories of a node, as the commands `info`,
+ * `verify`, `topics`, `groups`, `segments` and `transactions` do.
+ */
 export async function collectReport(source: OpenedSource, options: ReportOptions): Promise<Report> {
   const { now, run } = options
   const [target] = source.chosen
@@ -131,7 +147,11 @@ export async function collectReport(source: OpenedSource, options: ReportOptions
   return { info, madeAt, verified, found, topics, groups, partitions, partitionsLeftOut, errors }
 }
 
-/** @param largest those that are drawn unless others have findings */
+/**
+ * Returns the hook through which the report collects each partition's figures while `verify` reads
+ * it, and the map that receives them.
+ * @param largest the partitions that will be drawn unless others have findings
+ */
 function watching(
   partitions: readonly PartitionPath[],
   largest: ReadonlySet<PartitionPath>,
@@ -141,7 +161,7 @@ function watching(
   const watch = (path: string): WatchedLog | undefined => {
     const partition = byPath.get(resolve(path))
     if (partition === undefined) return undefined
-    // A log that is not watched is read again, and its error is reported then.
+    // If this fails, the log is read again later, and the error is reported then.
     const log = bestEffort(() => new WatchedLog(partition, { isDrawn: largest.has(partition) }))
     if (log !== undefined) watched.set(partition.dir, log)
     return log
@@ -164,7 +184,8 @@ async function draw(
         watched: known?.picture,
         plainEnd: known?.plainEnd,
       }
-      // What `verify` has seen is outdated if the walk is repeated.
+      // The figures from `verify` are used only once, because a repeated walk means that the log
+      // has changed.
       known = undefined
       return partitionPicture(listed.fs, listed, options)
     },
@@ -182,7 +203,7 @@ async function draw(
   }
 }
 
-/** Those with findings and the largest, in the order of the log directory. */
+/** Chooses the partitions to draw: those with findings, and the largest. They keep their order. */
 function toDraw(partitions: readonly PartitionPath[], found: FindingList): PartitionPath[] {
   const ranked = partitions
     .filter(({ hasLog }) => hasLog)

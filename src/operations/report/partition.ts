@@ -1,3 +1,7 @@
+/**
+ * Builds the picture of one partition for the `report` command: the data from which the HTML page
+ * draws its segments, index density, write rate, leader epochs, transactions and damage.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { segmentEntries, segmentIndexes } from '../dump/index-entries.ts'
@@ -18,56 +22,61 @@ import type { SampleRecord } from './samples.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { basename, resolve } from 'node:path'
 
-/** A picture has at most this many segments, or groups of neighbouring ones, and leader epochs. */
+/** The maximum number of segment blocks, and of leader epochs, in a picture. */
 const MAX_BLOCKS = 150
-/** The log is cut into this many cells, in which index entries are counted. */
+/** The number of equal cells into which the log's bytes are divided to count index entries. */
 const CELLS = 200
 
-/** A segment, or neighbours that are too many to draw. */
+/** One segment, or a group of neighbouring segments if there are too many to draw each. */
 export interface SegmentBlock extends Pick<
   SegmentStats,
   'file' | 'batches' | 'records' | 'firstTimestamp' | 'lastTimestamp'
 > {
   readonly segments: number
   readonly baseOffset: bigint
-  /** Not included. */
+  /** The end offset, exclusive. */
   readonly endOffset: bigint
   readonly bytes: number
 }
 
-/** Where the offset index has its entries. */
+/** The distribution of the offset index's entries over the log. */
 export interface IndexDensity {
   readonly entries: number
-  /** Entries that point into each cell of the log, all cells being as large. */
+  /**
+   * The number of entries that point into each cell of the log. All cells have `cellBytes` bytes.
+   */
   readonly cells: readonly number[]
   readonly cellBytes: number
-  /** Widest stretch of the log without an entry, within one segment. */
+  /** The longest stretch of one segment without an entry. */
   readonly widestGapBytes: number
 }
 
-/** A place at which verify found the log damaged. */
+/** A place at which `verify` found the log damaged. */
 export interface DamageMark {
-  /** In the logs of all segments, taken one after the other; undefined if the finding names no byte. */
+  /**
+   * The byte position in all segments laid end to end, or undefined if the finding is not about a
+   * segment.
+   */
   readonly position: number | undefined
   readonly offset: bigint | undefined
   readonly finding: Finding
 }
 
-/** A partition to be drawn; its size does not depend on that of the logs. */
+/** The data from which a partition is drawn. Its size does not depend on the size of the log. */
 export interface PartitionPicture {
   readonly partition: string
   readonly path: string
   readonly bytes: number
   readonly batches: number
   readonly records: number
-  /** Undefined if the log could not be opened. */
+  /** The partition's offsets, or undefined if the log could not be opened. */
   readonly offsets: PartitionOffsets | undefined
   readonly segments: readonly SegmentBlock[]
   readonly index: IndexDensity
   readonly rate: RateStats | null
   readonly epochs: readonly EpochRange[]
   readonly epochsLeftOut: number
-  /** Undefined for a log without any. */
+  /** The transactions, or undefined if the log has none. */
   readonly transactions: TransactionSpans | undefined
   readonly found: SeverityCounts
   readonly damage: readonly DamageMark[]
@@ -76,10 +85,14 @@ export interface PartitionPicture {
 }
 
 /**
- * Reads the indexes of a partition, and its headers unless `watched` has them. Yields the bytes it has passed.
- * @param options.mostBlocks how many segments and leader epochs are kept
+ * Builds a picture from a partition's indexes and batch headers. Yields the number of bytes read so
+ * far.
+ * @param options.maxBlocks the maximum number of segment blocks and of leader epochs
+ * @param options.watched the sums that were collected during `verify`, which save reading the
+ * headers again
  * @param options.plainEnd see {@link inspectOffsets}
- * @param options.findings of verify, of which those in the partition's log are marked
+ * @param options.findings the findings of `verify`. Those in the partition's log become damage
+ * marks.
  */
 export function* partitionPicture(
   fs: FileSystem,
@@ -99,7 +112,7 @@ export function* partitionPicture(
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
   const log = attempt(errors, () => inspectOffsets(partition, { plainEnd }).result)
-  // The index may lead past damage, unless `verify` has found none.
+  // An index may lead past damage, so it is trusted only if `verify` has found none.
   const epochs =
     attempt(errors, () =>
       inspectLog(partition, epochsOf, { usesUntrimmedIndexes: watched !== undefined }),
@@ -110,7 +123,7 @@ export function* partitionPicture(
   )
   const bytes = sizes.reduce((sum, size) => sum + size, 0)
   const density = new DensitySums(bytes)
-  // A running broker may have added or deleted segments since.
+  // A running broker may have added or deleted segments since `verify`.
   const isWatched =
     watched?.segments.size === files.length &&
     files.every(({ baseOffset }) => watched.segments.has(baseOffset))
@@ -177,7 +190,7 @@ function damageMarks(
   return findings.flatMap((finding) => {
     const { severity, code, file, position, offset } = finding
     const before = starts.get(resolve(file))
-    // Of the findings about the directory, only these name offsets that are gone.
+    // Among the findings about the directory, only these two name missing offsets.
     const isGap = resolve(file) === dir && (code === 'N8-segment-missing' || code === 'P4-lost-end')
     if (severity === 'info' || (before === undefined && !isGap)) return []
     return {
@@ -188,7 +201,7 @@ function damageMarks(
   })
 }
 
-/** Segments in groups of neighbours, of the same number each. */
+/** Merges neighbouring segments into blocks of the same number of segments. */
 class BlockList {
   readonly blocks: SegmentBlock[] = []
   readonly #groupSize: number
@@ -259,7 +272,10 @@ class DensitySums {
   }
 }
 
-/** What is damaged ends the walk, and the transactions before it are drawn. */
+/**
+ * Runs a walk until it ends or hits damage, which is added to `errors`. The transactions before the
+ * damage are still drawn.
+ */
 function* untilDamage<T>(
   walk: Generator<number, T, void>,
   errors: KafkatsError[],

@@ -6,19 +6,23 @@ import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
 import { addRate, newRate } from '../summary/stats-rate.ts'
 import { type TransactionOverview, TransactionSums } from '../summary/transactions.ts'
 
-/** A picture has at most this many completed transactions, the longest. */
+/** The maximum number of completed transactions in a picture. The longest are kept. */
 const MAX_SPANS = 200
 
 export interface TransactionSpans extends Pick<TransactionOverview, 'open' | 'holder'> {
   readonly committed: number
   readonly aborted: number
-  /** The longest, in the order of their ends. */
+  /** The transactions that span the most offsets, in the order of their ends. */
   readonly longest: readonly CompletedTransaction[]
 }
 
-/** What the picture of a partition takes from its batches. */
+/**
+ * Accumulates, batch by batch, the figures from which `report` draws a partition
+ * (operations/report/partition.ts): the totals of each segment, the write rate and the
+ * transactions.
+ */
 export class PictureSums {
-  /** By base offset. */
+  /** The totals of each segment, by base offset. */
   readonly segments = new Map<bigint, SegmentSums>()
   readonly rate = newRate()
   readonly transactions: TransactionSums

@@ -11,8 +11,9 @@ import { PictureSums } from './picture-sums.ts'
 import { storedStartOf } from '../../sources/locate/log-start.ts'
 
 /**
- * What a report learns of a partition from the walk of `verify`. After any damage it knows nothing, because each summary has its own
- * rule for damage, and then makes its own walk.
+ * Collects a partition's figures for `report` while `verify` walks its log, so that the log need
+ * not be read again. After any damage it returns nothing, because each summary has its own rule for
+ * damage, and must then walk the log itself.
  */
 export class WatchedLog implements PartitionWatcher {
   readonly #picture: PictureSums | undefined
@@ -57,12 +58,18 @@ export class WatchedLog implements PartitionWatcher {
     return this.#state === 'complete' ? this.#picture : undefined
   }
 
-  /** The offset after the last batch, if none belongs to a transaction. */
+  /**
+   * The offset after the last batch, if the walk was complete and no batch belongs to a
+   * transaction. Otherwise undefined.
+   */
   get plainEnd(): bigint | undefined {
     return this.#state === 'complete' && !this.#hasTransactions ? this.#lastOffset + 1n : undefined
   }
 
-  /** Undefined if records below `logStartOffset` were counted. */
+  /**
+   * Returns the count of the records from `logStartOffset` on. It is undefined if the walk was not
+   * complete, or has counted records below that offset.
+   */
   countFrom(logStartOffset: bigint): KnownCount | undefined {
     if (this.#state !== 'complete' || logStartOffset > this.#logStartOffset) return undefined
     return { records: this.#count?.records ?? 0, span: this.#span, rate: this.#rate }

@@ -1,3 +1,7 @@
+/**
+ * Decides which byte ranges of which segments the `stream` command sends. It sends a partition's
+ * batches unchanged, as a broker answers a fetch. operations/stream/send.ts does the sending.
+ */
 import { basename } from 'node:path'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../base/errors.ts'
 import {
@@ -30,44 +34,55 @@ export interface StreamRange {
   readonly path: string
   readonly position: number
   readonly length: number
-  /** Its first batch holds this offset, or follows it. */
+  /** An offset that the range's first batch holds, or that lies before that batch. */
   readonly offset: bigint
 }
 
-/** The bytes to stream of a partition, decided before the first of them is sent. It holds their files, so close it. */
+/**
+ * The bytes of a partition to send, decided before the first is sent. The plan pins their files, so
+ * that a broker's deletion does not affect them, and must be closed.
+ */
 export interface StreamPlan {
-  /** That of the ranges. */
+  /** The file system through which the ranges are opened. */
   readonly fs: FileSystem
-  /** The offset that was asked for. */
+  /** The requested offset. */
   readonly offset: bigint
-  /** Base offset of the batch that holds it, with which the bytes begin; the same offset if there are no bytes. */
+  /**
+   * The base offset of the first batch, which holds `offset`. It equals `offset` if there are no
+   * bytes.
+   */
   readonly firstOffset: bigint
-  /** Excluded. */
+  /** The log end offset, exclusive. */
   readonly logEndOffset: bigint
   /** The base offset of the segment in which `maxBytes` ends the stream, if it does. */
   readonly lastSegment?: bigint | undefined
   readonly ranges: readonly StreamRange[]
   readonly bytes: number
-  /** What ends the stream: damage, or an incomplete last batch, which is not damage while a process writes. */
+  /**
+   * The reason why the stream ends early: damage, or an incomplete last batch, which is not damage
+   * while a process writes the log.
+   */
   readonly end?: EarlyEnd
   readonly close: () => void
 }
 
 export interface StreamSelection {
   readonly offset?: bigint | 'earliest' | 'latest' | undefined
-  /** As in a fetch: it may cut the last batch, but not the first. */
+  /** The limit on the bytes. As in a fetch, it may cut the last batch, but not the first. */
   readonly maxBytes?: number | undefined
-  /** Base offset of the one segment to send. */
+  /** The base offset of the only segment to send. */
   readonly segment?: bigint | undefined
-  /** Is told if a broker has deleted the partition before the stream began. */
+  /** Receives a note if a broker deleted the partition before the stream began. */
   readonly onNote?: ((text: string) => void) | undefined
 }
 
 /**
- * Plans to send a partition's batches as they are, from the one that holds an offset to the log end. Only headers are
- * read, and only some at the start and at the end of each segment: their reader checks the checksums.
+ * Plans to send a partition's batches unchanged, from the one that holds an offset to the log end.
+ * Only some batch headers at the start and the end of each segment are read, because the receiver
+ * checks the checksums.
  *
- * Throws NotAPartitionError for a directory without segments, OffsetOutOfRangeError for a start outside log start .. log end.
+ * Throws NotAPartitionError for a directory without segments, and OffsetOutOfRangeError for a start
+ * below the log start offset or above the log end offset.
  */
 export function planStream(partition: PartitionPath, selection: StreamSelection = {}): StreamPlan {
   let close = (): void => undefined
@@ -103,7 +118,10 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
   }
 }
 
-/** The offset after the last whole batch of a stream that `maxBytes` ends; undefined for another. It follows the last range's headers. */
+/**
+ * Returns the offset after the last whole batch of a stream that `maxBytes` ends, or undefined for
+ * any other stream. It reads the batch headers of the last range.
+ */
 export function cutOffsetOf({ fs, ranges, lastSegment }: StreamPlan): bigint | undefined {
   const last = ranges.at(-1)
   if (lastSegment === undefined || last === undefined) return lastSegment
@@ -149,7 +167,7 @@ function planOnce(
     if (length > 0)
       ranges.push({ path: valid.path, position, length, offset: highest(base, offset) })
     bytes += length
-    // Nothing after the limit belongs to the stream.
+    // Damage beyond the limit does not concern the stream.
     if (bytes >= limit) {
       lastSegment = base
       break
@@ -171,7 +189,10 @@ function planOnce(
   }
 }
 
-/** The one log that a source names. Throws InvalidArgumentError for several, NotAPartitionError for a path that holds no batches. */
+/**
+ * Returns the single log that a source names. Throws InvalidArgumentError if it names several, and
+ * NotAPartitionError for a path that holds no batches.
+ */
 export function streamTargetOf(source: Source): NamedLog {
   const logs = source.wholeLogs()
   const [only] = logs
@@ -189,10 +210,10 @@ export function streamTargetOf(source: Source): NamedLog {
 }
 
 /**
- * A note about a log that ends inside a batch which is being written, or in preallocated space; undefined for a log that ends with a whole batch. Call it
- * after the bytes before it were sent.
+ * Returns a note if the log ends inside a batch that is being written, or in preallocated space,
+ * and undefined if it ends with a whole batch. Call it after the planned bytes were sent.
  *
- * Throws CorruptBatchError if the log is damaged at the end of the stream.
+ * Throws CorruptBatchError if the log is damaged where the stream ends.
  */
 export function tornTailOf({ end }: StreamPlan, partition: PartitionPath): string | undefined {
   if (end === undefined) return undefined
@@ -219,7 +240,10 @@ function startOffset(reader: RecordReader, asked: StreamSelection['offset'] = 'e
   )
 }
 
-/** The batch that holds an offset, or the first one after it; undefined if there is none. */
+/**
+ * Finds the batch that holds an offset, or the first one after it. Returns `end` if damage comes
+ * first, and undefined if there is no such batch.
+ */
 function firstBatch(
   context: SegmentContext,
   offset: bigint,
@@ -264,7 +288,10 @@ function endOf(context: SegmentContext, base: bigint | undefined): { readonly en
   return end === undefined ? {} : { end }
 }
 
-/** Where the last whole batch of a segment ends, and what follows it. */
+/**
+ * Returns the position at which a segment's last whole batch ends, and as `end` the damage or
+ * incomplete batch that follows it.
+ */
 function validEnd(
   context: SegmentContext,
   base: bigint,

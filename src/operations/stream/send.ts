@@ -1,3 +1,7 @@
+/**
+ * Sends the byte ranges of a plan (operations/stream/plan.ts) to a socket or a writable stream for
+ * the `stream` command, with sendfile where that is possible.
+ */
 import { connect, type Socket } from 'node:net'
 import type { Writable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,34 +19,37 @@ import { systemErrorReason } from '../../base/platform/system-errors.ts'
 import { refuse } from '../../sources/omission.ts'
 import type { StreamPlan, StreamRange } from './plan.ts'
 
-/** What was sent, and how fast. */
+/** The amount that was sent, and the speed. */
 export interface StreamResult {
   readonly bytes: number
-  /** From the first byte to the last one that was handed to the system. */
+  /** The time from the first byte until the last was handed to the operating system. */
   readonly seconds: number
   readonly mibPerSecond: number
   readonly method: 'sendfile' | 'copy'
-  /** Base offset of the first batch. */
+  /** The base offset of the first batch. */
   readonly firstOffset: bigint
-  /** Excluded. */
+  /** The log end offset, exclusive. */
   readonly logEndOffset: bigint
   readonly segments: number
 }
 
-/** Progress is reported after each piece: a large one for a fast reader, which would wait between two, a small one for a slow reader. */
+/**
+ * A range is sent in chunks, and progress is reported after each. Chunks grow for a fast receiver,
+ * which would wait between two, and shrink for a slow one.
+ */
 const FIRST_PIECE_BYTES = 8 * 1024 * 1024
 const MIN_PIECE_BYTES = 1024 * 1024
 const MAX_PIECE_BYTES = 256 * 1024 * 1024
 const SHORT_MS = 100
 const LONG_MS = 400
-/** How long to wait for the reader to close its end after ours. */
+/** The longest wait for the receiver to close its side of the connection. */
 const MAX_CLOSE_MS = 5000
 
-/** Connects to a TCP port or a unix socket. Throws ConnectionLostError. */
+/** Connects to a TCP port or a Unix socket. Throws ConnectionLostError. */
 export async function connectTo(
   to: { readonly host: string; readonly port: number } | { readonly path: string },
 ): Promise<Socket> {
-  // A reader that sends nothing may end its side at once.
+  // A receiver that sends nothing may end its side at once.
   const socket = connect({ ...to, allowHalfOpen: true })
   const place = 'path' in to ? to.path : `${to.host}, port ${to.port}`
   return new Promise((resolve, reject) => {
@@ -58,7 +65,7 @@ export async function connectTo(
     })
     socket.once('connect', () => {
       socket.removeAllListeners('error')
-      // Drops what the reader sends, and sees when it closes.
+      // Reading discards what the receiver sends, and detects when it closes.
       socket.resume()
       resolve(socket)
     })
@@ -72,17 +79,18 @@ export type StreamTarget =
   | Writable
 
 /**
- * Sends what was planned: to a stream, which stays open, or over a separate connection, which is closed when its reader has
- * everything.
+ * Sends the planned bytes to a writable stream, which stays open, or over a new connection, which
+ * is closed when the receiver has everything.
  *
- * Throws ConnectionLostError, and what {@link sendPlan} throws.
+ * Throws ConnectionLostError, and the errors of {@link sendPlan}.
  */
 export async function sendTo(
   target: StreamTarget,
   plan: StreamPlan,
   options: { readonly method: TransferMethod; readonly onProgress: (doneBytes: number) => void },
 ): Promise<StreamResult> {
-  // Other processes may write to a stdout that is a socket, so it always gets a copy.
+  // Other processes may write to a stdout that is a socket, so a writable stream never gets
+  // sendfile.
   if ('write' in target) return sendPlan(plan, { ...options, to: target, method: 'copy' })
   const socket = await connectTo(target)
   try {
@@ -95,8 +103,8 @@ export async function sendTo(
 }
 
 /**
- * Sends what was planned. Rejects as `transfer` does, also if a segment is truncated while it is sent.
- * The target stays open.
+ * Sends the planned bytes, and leaves the target open. Rejects as `transfer` does, and also if a
+ * segment is truncated while it is sent.
  */
 export async function sendPlan(
   plan: StreamPlan,
@@ -133,7 +141,10 @@ export async function sendPlan(
   }
 }
 
-/** One method for the whole stream, as `transfer` decides with `auto`, so that the result can name it. */
+/**
+ * Chooses one method for the whole stream, so that the result can name it. For `auto` it follows
+ * the rule of `transfer`.
+ */
 async function resolveMethod(
   plan: StreamPlan,
   to: Writable,
@@ -146,7 +157,7 @@ async function resolveMethod(
     )
   }
   if (method !== 'auto') {
-    // A method that cannot work is refused before anything is sent.
+    // An empty transfer refuses a method that cannot work, before anything is sent.
     if (method === 'sendfile') await transfer({ to, parts: [], method })
     return method
   }
@@ -161,7 +172,7 @@ function adapt(pace: { pieceBytes: number }, tookMs: number): void {
 
 type OpenRange = StreamRange & { readonly file: OpenFile }
 
-/** Each file is open until the next one is asked for. */
+/** Opens the file of each range in turn. A file stays open until the next one is asked for. */
 function* openRanges({ fs, ranges }: StreamPlan): Generator<OpenRange, void, void> {
   for (const range of ranges) {
     let file: OpenFile
@@ -174,7 +185,8 @@ function* openRanges({ fs, ranges }: StreamPlan): Generator<OpenRange, void, voi
     }
     try {
       yield { ...range, file }
-      // A listed file throws here if it was truncated while it was sent.
+      // The size is asked for because a file of the partition's listing then throws if it was
+      // truncated while it was sent.
       file.size()
     } finally {
       file.close()
@@ -182,7 +194,7 @@ function* openRanges({ fs, ranges }: StreamPlan): Generator<OpenRange, void, voi
   }
 }
 
-/** The pieces of a range; each begins when the one before it is done. */
+/** Sends a range chunk by chunk. The caller must await each promise before it asks for the next. */
 function* sendRange(
   { file, position, length }: OpenRange,
   to: Writable,
@@ -201,8 +213,8 @@ function* sendRange(
 }
 
 /**
- * Ends the connection and waits until the reader has closed it, too: only then is it known that the last bytes have not met
- * a reset. Throws ConnectionLostError.
+ * Ends the connection, and waits until the receiver has closed it too. Only then is it certain that
+ * no reset has discarded the last bytes. Throws ConnectionLostError.
  */
 export async function closeConnection(socket: Socket, bytesSent: number): Promise<void> {
   const closed = new Promise<void>((resolve, reject) => {

@@ -1,3 +1,4 @@
+/** Converts ACL entries to the form that the `metadata` command prints. */
 import {
   DENY,
   OPERATIONS,
@@ -7,25 +8,27 @@ import {
 } from '../../internal-topics/metadata/access-control-list.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 
-/** One ACL, with the names that kafka-acls.sh prints. An unknown code stays a number. */
+/**
+ * One ACL entry, with the names that kafka-acls.sh prints. An unknown code is given as its number.
+ */
 export interface AclSummary {
-  /** Such as `TOPIC` or `TRANSACTIONAL_ID`. */
+  /** The resource type, such as `TOPIC` or `TRANSACTIONAL_ID`. */
   readonly resourceType: string
   readonly resourceName: string
-  /** `LITERAL` or `PREFIXED`. */
+  /** The pattern type, `LITERAL` or `PREFIXED`. */
   readonly patternType: string
   readonly principal: string
   readonly host: string
-  /** Such as `READ` or `DESCRIBE_CONFIGS`. */
+  /** The operation, such as `READ` or `DESCRIBE_CONFIGS`. */
   readonly operation: string
-  /** `ALLOW` or `DENY`. */
+  /** The permission type, `ALLOW` or `DENY`. */
   readonly permissionType: string
 }
 
 const ALL_RESOURCES = { ...RESOURCES, delegationToken: 6, user: 7 }
 const PERMISSIONS = { deny: DENY, allow: 3 }
 
-/** The ACLs in the order of their resources. */
+/** Returns the entries with their codes as names, sorted by resource. */
 export function aclSummaries(
   entries: Iterable<Omit<AccessControlEntryRecord, 'id'>>,
 ): AclSummary[] {

@@ -1,3 +1,4 @@
+/** Lists the dynamic configs of brokers for the `metadata` command, without their secrets. */
 import {
   brokerSettingsAt,
   isSensitiveSetting,
@@ -5,14 +6,17 @@ import {
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 
-/** A config that was set on a running cluster. Those of `server.properties` are not in the metadata. */
+/**
+ * A config that was set while the cluster ran. The settings of `server.properties` are not in the
+ * metadata.
+ */
 export interface BrokerConfigSummary {
-  /** Null for the default of all brokers. */
+  /** The broker's id, or null for the default of all brokers. */
   readonly broker: number | null
   readonly name: string
-  /** Null if it is sensitive. */
+  /** The value, or null if it is sensitive. */
   readonly value: string | null
-  /** Kafka treats it as a password, or does not know it. */
+  /** Whether Kafka treats the config as a password, or does not know it. */
   readonly isSensitive: boolean
 }
 
@@ -27,7 +31,10 @@ export function brokerConfigsOf({ brokerConfigs, features }: MetadataState): Bro
     .sort(byBrokerAndName)
 }
 
-/** Leaves out a sensitive value. The resource is a broker's id, or '' for all brokers. */
+/**
+ * Builds the summary of one config, without its value if that is sensitive. `resource` is a
+ * broker's id, or '' for all brokers.
+ */
 export function brokerConfig(
   config: Omit<BrokerConfigSummary, 'broker'> & { readonly resource: string },
 ): BrokerConfigSummary {

@@ -10,8 +10,8 @@ import { omissionOf } from '../../sources/omission.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /**
- * What each broker holds, by the log directories of one node or of a cluster. No replica is chosen
- * as the best.
+ * Sums up the replicas that each broker holds, for the `topics` command, from the log directories
+ * of one node or of a cluster. Every replica counts, and not only the best one of each partition.
  */
 export async function listBrokers(
   source: Source,
@@ -22,7 +22,7 @@ export async function listBrokers(
       hint: '"kafkats metadata" shows its copies',
     })
   }
-  // It throws for a topic that no directory has.
+  // Reading this property throws if no directory has the selected topic.
   void source.chosen
   const walk = measureReplicas(source, { isWanted: (each) => isChosen(source, each) })
   const stored = await walkToEnd(walk, options)

@@ -1,3 +1,7 @@
+/**
+ * Lists the leader epochs of a partition, with their start and end offsets, for the `epochs`
+ * command.
+ */
 import { join } from 'node:path'
 import {
   type EpochEntry,
@@ -14,25 +18,26 @@ import type { KafkatsError } from '../../base/errors.ts'
 import { highest } from '../../base/collections/highest.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
-/** A leader epoch and the offsets that it wrote. */
+/** A leader epoch and the offsets that were written in it. */
 export interface EpochRange {
   readonly epoch: number
   readonly startOffset: bigint
-  /** First offset after it, as OffsetsForLeaderEpoch answers. */
+  /** The first offset after the epoch, as OffsetsForLeaderEpoch returns it. */
   readonly endOffset: bigint
 }
 
 /**
- * The leader epochs of a log, in order. The checkpoint may hold too many entries, because it is written before the
- * records that it describes, and after others are removed: as in a broker, entries outside the log are left out.
+ * Returns the leader epochs of a log, in order. The checkpoint may hold too many entries, because
+ * it is written before the records that it describes, and after others are removed. As in a broker,
+ * entries outside the log are left out.
  *
- * The checkpoint is read again here, because a log that is only read does without a damaged one.
+ * The checkpoint is read again here, because a read-only `Log` silently ignores a damaged one.
  * @throws CorruptCheckpointError
  */
 export function epochsOf(log: Log): readonly EpochRange[] {
   const { fs, dir, logStartOffset, logEndOffset } = log
   const epochs = LeaderEpochs.read(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
-  // An epoch that begins at the log end has a leader, and no record yet.
+  // An epoch that begins at the log end is kept: it has a leader, but no record yet.
   epochs.truncateFromEnd(logEndOffset + 1n)
   epochs.truncateFromStart(logStartOffset)
   return epochs.entries.map(({ epoch, startOffset }) => ({
@@ -43,14 +48,17 @@ export function epochsOf(log: Log): readonly EpochRange[] {
 }
 
 export interface InspectedEpochs extends Inspected<readonly EpochRange[]> {
-  /** There is no checkpoint, so epochs whose batches are gone, or that wrote none, are missing. */
+  /**
+   * Whether the epochs come from the batches, because there is no checkpoint. Epochs whose batches
+   * are gone, or that wrote none, are then missing.
+   */
   readonly isFromBatches: boolean
 }
 
 /**
- * {@link epochsOf} a partition directory, or those of its batches if it has no checkpoint. After a
- * crash the index may lead past damage at which recovery will end the log, and with it the last
- * epoch. So the last segment is walked, unless its writer still runs.
+ * Returns the epochs of a partition directory from its checkpoint, or from its batches if it has
+ * none. After a crash the index may lead past damage at which recovery will end the log, and with
+ * it the last epoch. The last segment is therefore walked, unless its writer still runs.
  */
 export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
   const { fs, dir, root } = partition
@@ -60,7 +68,7 @@ export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
     if (last?.untrimmedEnd !== undefined && !hasLiveWriter(fs, dir, root)) {
       const range = { read: 'headers', end: last.size, isFollowed: () => false } as const
       const end = resultOf(walkSegment(last.file, range, () => undefined))
-      // `inspectLog` then repeats the work without the index.
+      // Throwing makes `inspectLog` repeat the work without the index.
       if (end?.kind === 'damage') throw end.error
     }
     return isFromBatches ? epochsOfBatches(log) : { result: epochsOf(log) }
@@ -68,7 +76,7 @@ export function inspectEpochs(partition: PartitionPath): InspectedEpochs {
   return { result: found.result, damage: found.damage ?? damage, isFromBatches }
 }
 
-/** The epochs that a broker's recovery would write. Kafka: LogSegment.recover */
+/** Returns the epochs that a broker's recovery would write. Kafka: LogSegment.recover */
 function epochsOfBatches(log: Log): Inspected<readonly EpochRange[]> {
   const { fs, dir, logStartOffset, logEndOffset } = log
   const starts: EpochEntry[] = []
