@@ -1,3 +1,4 @@
+/** The handlers of DescribeAcls, CreateAcls and DeleteAcls. */
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { textKey } from '../../base/collections/safe-key.ts'
 import { parseAddressRange } from '../../base/text/address-range.ts'
@@ -39,13 +40,19 @@ import { eachInSteps, mapStepByStep, type Steps } from '../../base/concurrency/s
 import { type Authorizer, CLUSTER_NAME } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
 
-/** In a filter: whatever the type, the operation or the permission is. */
+/** The code in a filter that matches any resource type, pattern type, operation or permission. */
 const ANY = 1
 const ALLOW = 3
-/** The type of users, who are a resource for delegation tokens. */
+/**
+ * The highest valid resource type. It is that of users, which are a resource for delegation tokens.
+ */
 const LAST_RESOURCE_TYPE = 7
 
-/** What a broker without an authorizer answers. Kafka: core/server/AclApis.scala */
+/**
+ * The errors of a broker without an authorizer.
+ *
+ * Kafka: core/server/AclApis.scala
+ */
 const DESCRIBE_REFUSED = apiError('SECURITY_DISABLED', 'No Authorizer is configured on the broker')
 const ALTER_REFUSED = apiError('SECURITY_DISABLED', 'No Authorizer is configured.')
 
@@ -167,7 +174,8 @@ export function deleteAclsHandler({ authorizer, metadata }: AdminServices): ApiH
           entries.filter((each) => matches(each, filter)),
         )
         const ids = new Set(matched.flat().map(({ id }) => id))
-        // Another request may have been first, and Kafka does not start on a log that removes an ACL twice.
+        // Only the ACLs that still exist are removed. Another request may have removed some
+        // meanwhile, and Kafka does not start on a log that removes an ACL twice.
         outcome = yield* changeAcls(metadata, authorizer, () =>
           [...authorizer.entries].flatMap(({ id }) =>
             ids.has(id) ? [{ kind: 'remove-acl', id }] : [],
@@ -198,7 +206,7 @@ function* changeAcls(
   return written
 }
 
-/** The same text for two ACLs that differ only in their ids. */
+/** Returns a key that is equal for two ACLs that differ only in their ids. */
 function contentOf(entry: AccessControlEntryRecord): string {
   const { resourceType, resourceName, patternType, principal, host, operation, permissionType } =
     entry
@@ -215,7 +223,11 @@ function contentOf(entry: AccessControlEntryRecord): string {
   )
 }
 
-/** Kafka: core/server/AclApis.scala and controller/AclControlManager.java, validateNewAcl */
+/**
+ * Returns the reason why a new ACL is invalid, or undefined if it is valid.
+ *
+ * Kafka: core/server/AclApis.scala and controller/AclControlManager.java, validateNewAcl
+ */
 function entryFault(entry: AccessControlEntryRecord): string | undefined {
   const { resourceType, resourceName, patternType, principal, operation, permissionType } = entry
   if (resourceType <= ANY || resourceType > LAST_RESOURCE_TYPE)
@@ -236,8 +248,10 @@ function entryFault(entry: AccessControlEntryRecord): string | undefined {
 }
 
 /**
+ * Returns the error for an invalid host of a new ACL, or undefined if it is valid.
+ *
  * Kafka: controller/AclControlManager.java, validateHostPattern
- * @param level of metadata.version
+ * @param level the feature level of `metadata.version`
  */
 function hostRefusal(host: string, level: number): ApiError | undefined {
   if (host === '' && level >= RECORD_LEVELS.aclHosts)

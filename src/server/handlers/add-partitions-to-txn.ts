@@ -17,12 +17,15 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
-/** First version with several transactions, as brokers send it; some clients do too. */
+/**
+ * The first version of the request that can carry several transactions. Brokers send it, and so do
+ * some clients.
+ */
 const BATCH_VERSION = 4
 
 /**
- * Adds partitions to transactions, or asks whether they are part of them. If one partition of a transaction does not
- * exist or may not be written to, none is added.
+ * Adds partitions to transactions, or verifies that they are part of them. If one partition of a
+ * transaction does not exist or may not be written to, none is added.
  *
  * Kafka: core/server/KafkaApis.scala, handleAddPartitionsToTxnRequest
  */
@@ -122,7 +125,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
   })
 }
 
-/** A request may name a topic twice. */
+/** Groups the partitions by topic name, because a request may name a topic twice. */
 function byName(topics: readonly AddPartitionsToTxnTopic[]): Map<string, Set<number>> {
   const all = new Map<string, Set<number>>()
   for (const { name, partitions } of topics) {

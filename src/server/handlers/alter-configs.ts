@@ -6,9 +6,10 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { AdminServices } from '../services.ts'
 
 /**
- * Sets the settings that a request names, and removes all others.
+ * Replaces the configs of resources: sets those that the request names, and removes all others.
  *
- * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java, legacyAlterConfigs
+ * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java,
+ * legacyAlterConfigs
  */
 export function alterConfigsHandler(services: AdminServices): ApiHandler {
   return serveApi({

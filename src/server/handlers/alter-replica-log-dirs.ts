@@ -10,12 +10,16 @@ import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
 
-/** Longest name of a directory, with the suffix that a partition has while it moves. */
+/**
+ * The maximum length of a partition directory's name, including the suffix that Kafka adds while it
+ * moves the partition.
+ */
 const MAX_FOLDER_NAME = 255
 const FUTURE_SUFFIX = `.${'0'.repeat(32)}-future`
 
 /**
- * Answers for partitions that stay where they are: kafkats moves none to another log directory.
+ * Handles AlterReplicaLogDirs. kafkats never moves a partition, so a request for another log
+ * directory than its current one gets POLICY_VIOLATION.
  *
  * Kafka: core/server/ReplicaManager.scala, alterReplicaLogDirs
  */
@@ -41,7 +45,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
     writes: true,
     *handle({ dirs }, { rights }) {
       const isAllowed = rights.may('alter', 'cluster')
-      // A partition that is named twice goes to the directory that is named last.
+      // If a partition is named twice, the last directory counts.
       const wanted = new Map<string, Map<number, [partition: number, dir: string]>>()
       for (const { path, topics } of dirs) {
         for (const { name, partitions } of topics) {
@@ -58,7 +62,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
             ? outcome(dir, topicName, partitionIndex)
             : 'CLUSTER_AUTHORIZATION_FAILED'
           partitions.push({ partitionIndex, errorCode: ERROR_CODES[error] })
-          // Looking at a log may have opened it.
+          // Pause after each partition, because looking it up may have opened its log.
           yield
         }
         results.push({ topicName, partitions })

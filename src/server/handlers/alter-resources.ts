@@ -1,3 +1,7 @@
+/**
+ * The work that the handlers of AlterConfigs and IncrementalAlterConfigs share. A resource is a
+ * topic, broker, group or client-metrics subscription whose configs are altered.
+ */
 import {
   apiError,
   type ApiError,
@@ -12,11 +16,19 @@ import type { AlterableResource, Alteration, ConfigChanges } from '../topics/con
 import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import { eachInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/** Resources whose alterations are one change of the metadata, which copies the settings of all. */
+/**
+ * The maximum number of resources that are altered in one change of the metadata. They are combined
+ * because each change copies the configs of all resources.
+ */
 const ALTERED_AT_ONCE = 100
-/** Fewer, if their names and values are longer together. */
+/**
+ * The total length of config names and values after which no further resource is added to a change.
+ */
 const CHARS_AT_ONCE = 32_768
-/** Of the settings of one resource, whose names are checked in one step. No resource can have as many. */
+/**
+ * The limit for the total length of the config names of one resource, which are checked without a
+ * pause. No valid request reaches it.
+ */
 const MAX_NAME_CHARS = 1024 * 1024
 
 export interface Resource<Config> {
@@ -36,11 +48,12 @@ export interface AlteredResources {
 }
 
 /**
- * The common part of both apis that alter settings: each resource is decided on its own, and altered as a whole or not at all.
+ * Alters the configs of a request's resources. Each resource is decided on its own, and is altered
+ * as a whole or not at all.
  *
  * Kafka: core/server/ConfigAdminManager.scala, preprocess
- * @param changesOf the changes that a request asks for
- * @param needsValue whether a setting of the request may not come without a value
+ * @param changesOf returns the changes that the request asks for in one resource
+ * @param needsValue whether a null value is invalid for a config of the request
  */
 export function* alterResources<
   Config extends { readonly name: string; readonly value: string | null },
@@ -84,7 +97,7 @@ export function* alterResources<
     if ('errorCode' in changes) return changes
     const checked = services.configs.check(target, changes)
     if (isRefusal(checked) || validateOnly) return checked
-    // As in Kafka, only a broker gets records of values that stay.
+    // As in Kafka, a record for an unchanged value is written only for a broker.
     const own = services.configs.own(target)
     const written = new Map(
       [...changes].filter(([name, value]) => target.type === 'broker' || own.get(name) !== value),
@@ -108,7 +121,10 @@ export function keyOf({ resourceType, resourceName }: Omit<Resource<never>, 'con
   return `${resourceType} ${resourceName}`
 }
 
-/** @returns what one of a request's resources names, or what is wrong with its form */
+/**
+ * Returns a function that validates the form of one of the request's resources, and returns the
+ * topic, broker or other target that it names, or the error.
+ */
 export function* targetsOf<Config extends { readonly name: string; readonly value: string | null }>(
   resources: readonly Resource<Config>[],
   nodeId: number,
@@ -140,7 +156,10 @@ export function* targetsOf<Config extends { readonly name: string; readonly valu
   }
 }
 
-/** The resources from one on that are altered at once. What a broker is set to may count for those after it. */
+/**
+ * Returns the next resources, starting at the index `from`, that are altered in one change. A
+ * broker resource ends the chunk, because its new configs may affect the checks of later resources.
+ */
 function nextOf<Each extends Resource<{ readonly name: string; readonly value: string | null }>>(
   { configs: stored, metadata }: AdminServices,
   resources: readonly Each[],
@@ -150,7 +169,7 @@ function nextOf<Each extends Resource<{ readonly name: string; readonly value: s
   let chars = 0
   const last = some.findIndex((resource) => {
     const target = targetOf(resource, metadata.image.nodeId)
-    // What it has already is checked again.
+    // The resource's existing configs count too, because they are validated again.
     for (const value of 'type' in target ? stored.own(target).values() : []) chars += value.length
     for (const { name, value } of resource.configs) chars += name.length + (value?.length ?? 0)
     return resource.resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE

@@ -60,7 +60,7 @@ export function apiVersionsHandler(
   })
 }
 
-/** Whether the client looks for a node that had this address before. */
+/** Whether the client expects another node or cluster, such as one that had this address before. */
 function isForAnother(request: ApiVersionsRequest, { clusterId, nodeId }: MetadataImage): boolean {
   if (request.clusterId === null) return false
   return request.clusterId !== clusterId || request.nodeId !== nodeId

@@ -1,3 +1,4 @@
+/** The handlers of AlterClientQuotas and DescribeClientQuotas. */
 import { hashMapOrder } from '../../base/collections/java-order.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
@@ -46,16 +47,24 @@ import {
 } from '../replicas/api-error.ts'
 import type { AdminServices } from '../services.ts'
 
-/** Kafka: common/requests/DescribeClientQuotasRequest.java */
+/**
+ * The match types of a filter's components.
+ *
+ * Kafka: common/requests/DescribeClientQuotasRequest.java
+ */
 const MATCH = { exact: 0, default: 1, specified: 2 } as const
 
-/** Entities in one batch of the metadata log. */
+/** The maximum number of entities whose changes are written in one batch of the metadata log. */
 const WRITTEN_AT_ONCE = 500
-/** A valid entity has two at most. Each is ordered and hashed in one step, also for its refusal. */
+/**
+ * The number of parts of an entity above which the connection is closed. A valid entity has at most
+ * two, and even an invalid one is sorted and hashed without a pause.
+ */
 const MAX_ENTITY_PARTS = 20
 
 /**
- * Sets and removes client quotas in the metadata; `quotas/client-quotas.ts` enforces those of bytes.
+ * Sets and removes client quotas in the metadata. The byte rate quotas are enforced by
+ * server/quotas/client-quotas.ts.
  *
  * Kafka: controller/ClientQuotaControlManager.java
  */
@@ -75,7 +84,10 @@ export function alterClientQuotasHandler({ metadata }: AdminServices): ApiHandle
   })
 }
 
-/** A step for each entity, then one for each write. */
+/**
+ * Validates all entries of a request, and then writes the changes in batches. It pauses after each
+ * entry and each write.
+ */
 function* altered(
   metadata: MetadataStore,
   { entries, validateOnly }: AlterClientQuotasRequest,
@@ -130,12 +142,13 @@ const hashOfAnswer = ({ entity }: QuotaAnswer): number => quotaEntityHash(entity
 const partsOf = (entity: QuotaEntity): EntityData[] =>
   Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName }))
 
-/** As Kafka prints an entity. */
+/** Formats an entity as Kafka prints it. */
 function nameOf(entity: QuotaEntity): string {
   const names = Array.from(entity, ([type, name]) => `${type}=${name}`)
   return `ClientQuotaEntity(entries={${names.join(', ')}})`
 }
 
+/** Whether a filter fixes the name of each of its parts, and so names one entity. */
 function isEntity(filter: QuotaFilter): filter is QuotaEntity {
   return ![...filter.values()].includes(undefined)
 }

@@ -1,3 +1,7 @@
+/**
+ * The work that the handlers of OffsetCommit and TxnOffsetCommit share: checking the request's
+ * topics and partitions, committing the valid offsets, and building the response.
+ */
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
@@ -27,28 +31,33 @@ interface CommittedTopic {
 
 interface Asked {
   readonly topics: readonly AskedTopic[]
-  /** The version of the request names topics by their ids. */
+  /** Whether this version of the request names topics by their ids. */
   readonly byId: boolean
   readonly rights: Rights
-  /** An error for all of them. */
+  /** An error with which all partitions are refused, if any. */
   readonly refused?: ErrorName | undefined
-  /** In the place of COORDINATOR_LOAD_IN_PROGRESS, for a version that does not know it. */
+  /** The error that replaces COORDINATOR_LOAD_IN_PROGRESS in a version that does not know it. */
   readonly loading?: ErrorName
 }
 
-/** Writes in its last step. @returns an error for the whole, else one for each of the offsets */
+/**
+ * Commits offsets, and must write them only in its last step. It returns one error for all offsets,
+ * or a result for each.
+ */
 type Commit = (known: readonly OffsetToCommit[]) => Steps<ErrorName | readonly ErrorName[]>
 
 /**
- * Commits those of the offsets that a request asks for whose partitions exist, and answers for all of them.
- * @param commit called if there are any
+ * Commits the request's offsets whose partitions exist and may be read by the client, and returns
+ * the response for all of them.
+ * @param commit is called only if there are such offsets
  */
 export function* commitKnown(
   metadata: BrokerServices['metadata'],
   asked: Asked,
   commit: Commit,
 ): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
-  // The offsets of a topic that is deleted in a pause must not be written after their tombstones.
+  // Start again if a topic is deleted during a pause, because its offsets must not be written after
+  // their tombstones.
   const answer = yield* retryIfChanged(
     topicIdsOf(metadata, asked),
     () => attempt(metadata, asked, commit),
@@ -60,7 +69,10 @@ export function* commitKnown(
   return { throttleTimeMs: 0, topics: yield* answer }
 }
 
-/** @returns gives the ids that the topics of a request have now; other topics may come and go */
+/**
+ * Returns a function that gives the current ids of the request's topics. Its result is not affected
+ * by the creation or deletion of other topics.
+ */
 function topicIdsOf(metadata: BrokerServices['metadata'], asked: Asked): () => readonly unknown[] {
   let seen: unknown
   let ids: readonly unknown[] = []
@@ -82,7 +94,10 @@ function* askAgain({ loading = 'COORDINATOR_LOAD_IN_PROGRESS' }: Asked): Steps<E
   return loading
 }
 
-/** @returns the steps that make the answer */
+/**
+ * Makes one attempt at the commit, and returns the steps that build the response. Those are
+ * separate so that a change of topics during them does not repeat the commit.
+ */
 function* attempt(
   { image }: BrokerServices['metadata'],
   asked: Asked,
@@ -105,7 +120,7 @@ function* attempt(
       name,
       topicId,
       unknown,
-      /** With the place among what is committed, undefined for a partition that is not. */
+      /** `at` is the partition's index in `known`, or undefined if its offset is not committed. */
       partitions: partitions.map((each) => {
         const { partitionIndex } = each
         const isKnown = topic?.partitions[partitionIndex] !== undefined

@@ -19,7 +19,10 @@ const MEMBER_TYPES = { classic: 0, consumer: 1 } as const
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupDescribe */
 export function consumerGroupDescribeHandler({ groups, metadata }: BrokerServices): ApiHandler {
-  /** As the group is in the first step. Each of thousands of members may have thousands of topics. */
+  /**
+   * Describes a group as it is in the first step. The rest is done in further steps, because each
+   * of thousands of members may have thousands of topics.
+   */
   function* describe(groupId: string, apiVersion: number, rights: Rights): Steps<DescribedGroup> {
     if (!rights.may('describe', 'group', groupId)) {
       return refused(groupId, 'GROUP_AUTHORIZATION_FAILED')
@@ -63,7 +66,10 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
       members,
     }
   }
-  /** Without the topics that are gone. @param topics gets the names of the others */
+  /**
+   * Adds the topic names to an assignment, and leaves out the topics that have been deleted.
+   * @param topics collects the names of the remaining topics
+   */
   function* named(assignment: Assignment, topics: Set<string>): Steps<DescribedAssignment> {
     const topicPartitions: DescribedAssignment['topicPartitions'][number][] = []
     yield* eachInSteps(assignment, ([topicId, partitions]) => {

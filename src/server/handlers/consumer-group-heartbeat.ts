@@ -15,7 +15,11 @@ import { eachInSteps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** Joins and leaves write records. They count as so long, which keeps them out of the lane of small groups' heartbeats. */
+/**
+ * The response size that the scheduler assumes for a join or leave. These write records, and the
+ * size keeps them out of the lane for cheap requests, which the heartbeats of small groups use
+ * (server/scheduling/lanes.ts).
+ */
 const CHANGE_BYTES = 4096
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
@@ -53,7 +57,11 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
   })
 }
 
-/** Made apart from the request, which a search for a pattern would keep with it. */
+/**
+ * Returns a test of whether the client may describe a topic. The closure is created outside the
+ * handler, because it would otherwise keep the request in memory while a regular expression is
+ * resolved in the background.
+ */
 function visibilityFor(rights: Rights): (topic: string) => boolean {
   return (topic) => rights.may('describe', 'topic', topic)
 }

@@ -1,3 +1,7 @@
+/**
+ * Delays the requests that make a coordinator append, until the append will not block the event
+ * loop on the disk.
+ */
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
@@ -19,10 +23,10 @@ const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
 ])
 /** These APIs may end a transaction. */
 const ENDING: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
-/** About what the records of a request take at most, for each of its bytes. */
+/** An approximate upper bound for the bytes of records that each byte of a request produces. */
 const RECORD_BYTES_PER_BYTE = 8
 
-/** How these requests name a group or a transactional id. */
+/** The fields in which these requests name their group or transactional id. */
 interface Named {
   readonly groupId?: string
   readonly transactionalId?: string | null
@@ -30,9 +34,10 @@ interface Named {
 }
 
 /**
- * The same handler, but its requests wait until the coordinator's log can take their records without a sync. A coordinator decides and
- * appends in one step, in which the event loop would wait for the disk at a new leader epoch or segment, or while another
- * thread syncs the segment.
+ * Wraps a handler so that its requests wait until the coordinator's log can take their records
+ * without an fsync. A coordinator decides and appends without a pause, so the event loop would
+ * otherwise wait for the disk at a new leader epoch or segment, or while another thread syncs the
+ * segment. Handlers of other APIs are returned unchanged.
  */
 export function afterCoordinatorLog(
   handler: ApiHandler,

@@ -75,7 +75,8 @@ function* add(
       `The topic ${name} currently has ${before} partition(s); ${count} would not be an increase.`,
     )
   }
-  // Kafka allows it, and its groups and transactional ids are in other partitions than their records from its next start on.
+  // Kafka allows this, but after its next start the groups and transactional ids map to other
+  // partitions than those that hold their records.
   if (isInternalTopic(name)) {
     return apiError(
       'INVALID_PARTITIONS',
@@ -94,7 +95,7 @@ function* add(
       if (fault !== undefined) return apiError('INVALID_REPLICA_ASSIGNMENT', fault)
     }
   }
-  // Kafka's own limit; Kafka answers UNKNOWN_SERVER_ERROR above it.
+  // The limit is Kafka's, although Kafka answers UNKNOWN_SERVER_ERROR above it.
   if (added > MAX_NEW_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
   if (validateOnly) return NO_ERROR
   const how = { assignments: assignments?.map(({ brokerIds }) => brokerIds) }
@@ -102,6 +103,6 @@ function* add(
     topics.addPartitionsInSteps(topic, count, how),
     (isAdded) => (isAdded ? NO_ERROR : undefined),
   )
-  // Another request may have changed the topic meanwhile.
+  // Without an outcome, another request has changed the topic meanwhile, so validate again.
   return outcome ?? (yield* add(services, wanted, false))
 }

@@ -32,7 +32,7 @@ import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
 export const TOO_MANY_PARTITIONS = 'Excessively large number of partitions per request.'
 const USE_DEFAULT = -1
 
-/** A topic that can be created. */
+/** The layout and configs of a requested topic that has passed validation. */
 type Plan = Pick<NewTopic, 'assignments' | 'configs' | 'partitionCount'> & {
   readonly replicationFactor: number
 }
@@ -76,7 +76,10 @@ function* answered(
   return { topics }
 }
 
-/** @returns a function that checks one topic of the request, and adds the outcome to `plans` */
+/**
+ * Returns a function that validates one topic of the request, and adds its plan or error to
+ * `plans`.
+ */
 function planner(
   services: AdminServices,
   { topics }: CreateTopicsRequest,
@@ -134,7 +137,10 @@ function plan(services: AdminServices, topic: CreatableTopic): Plan | ApiError {
   )
 }
 
-/** With `lenientReplication` a topic has one replica, however many it asks for. */
+/**
+ * Returns the assignments and the replication factor of a validated topic. The factor is capped at
+ * the number of brokers, which matters only if `lenientReplication` has let a larger one pass.
+ */
 function layoutOf(
   services: AdminServices,
   topic: CreatableTopic,
@@ -158,7 +164,10 @@ function existing(name: string): ApiError {
   return apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
 }
 
-/** What is wrong with the number of partitions and replicas, or with their assignment. */
+/**
+ * Returns the error for an invalid number of partitions or replicas, or for an invalid assignment.
+ * Returns undefined if all are valid.
+ */
 function layoutFault(services: AdminServices, topic: CreatableTopic): ApiError | undefined {
   const brokers = brokerIdsOf(services)
   if (topic.assignments.length > 0) return assignmentsFault(topic, brokers)
@@ -224,7 +233,8 @@ function* created(
 ): Steps<CreatableTopicResult> {
   const { partitionCount, configs, replicationFactor } = plan
   const change = { ...newTopic(name, partitionCount, configs), ...plan }
-  // Another request may have created it since it was planned, or does so while this one waits for its turn.
+  // Another request may have created the topic since it was validated, or may do so while this
+  // creation is queued.
   if (metadata.image.topics.has(name)) return { name, ...existing(name) }
   if (!validateOnly) {
     const made = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>

@@ -11,8 +11,9 @@ import { RENEW_DELEGATION_TOKEN_RESPONSE } from '../../protocol/messages/renew-d
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 
 /**
- * The answers of a broker without `delegation.token.secret.key`: on a listener without SASL a token may not be asked for,
- * on one with SASL tokens are disabled.
+ * The handlers of the delegation token APIs, which this broker does not implement. They answer as
+ * Kafka does without `delegation.token.secret.key`: the request is not allowed on a listener
+ * without SASL, and tokens are disabled on one with SASL.
  *
  * Kafka: core/server/KafkaApis.scala; controller/DelegationTokenControlManager.java
  */

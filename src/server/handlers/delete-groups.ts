@@ -13,7 +13,12 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { offsetCountOf } from './offset-fetch.ts'
 
-/** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
+/**
+ * Deletes groups that have no members. A group that a mirror has copied from another cluster is
+ * refused with POLICY_VIOLATION.
+ *
+ * Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest
+ */
 export function deleteGroupsHandler({ groups, mirrored }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.DeleteGroups,

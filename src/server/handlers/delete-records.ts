@@ -21,14 +21,19 @@ import {
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
+/**
+ * The offset with which a request asks for the deletion of all records up to the high watermark.
+ */
 const HIGH_WATERMARK = -1n
 const UNKNOWN: DeletionOutcome = { error: 'UNKNOWN_SERVER_ERROR', lowWatermark: -1n }
 
 /**
- * Moves the start of logs forward. The records disappear at once, their segments with the next retention run, or at
- * once if the disk is full. In a cluster the answer waits for the replicas.
+ * Advances the log start offsets of partitions. The records disappear at once. Their segments are
+ * deleted by the next retention run, or at once if the disk is full. In a cluster, the response
+ * waits for the followers.
  *
- * Kafka: core/server/ReplicaManager.scala, deleteRecordsOnLocalLog; core/cluster/Partition.scala, deleteRecordsOnLeader
+ * Kafka: core/server/ReplicaManager.scala, deleteRecordsOnLocalLog; core/cluster/Partition.scala,
+ * deleteRecordsOnLeader
  */
 export function deleteRecordsHandler({ metadata, replicas, mirrored }: BrokerServices): ApiHandler {
   const remove = function* (

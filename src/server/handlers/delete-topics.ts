@@ -66,7 +66,10 @@ function wantedTopics(request: DeleteTopicsRequest, apiVersion: number): readonl
     : request.topics
 }
 
-/** Refuses the topics that the client may not delete. One that it may not even describe is refused whether it exists or not. */
+/**
+ * Returns the topics that pass authorization, and adds an error to `responses` for the others. A
+ * topic that the client may not even describe is refused whether it exists or not.
+ */
 function authorized(
   { metadata }: AdminServices,
   wanted: readonly Wanted[],
@@ -84,7 +87,10 @@ function authorized(
   })
 }
 
-/** The topics to delete. Each refused one is added to `responses` once. */
+/**
+ * Looks up the topics to delete. Each unknown, duplicate or invalid entry gets one error in
+ * `responses`.
+ */
 function resolve(
   { metadata }: AdminServices,
   wanted: readonly Wanted[],
@@ -129,7 +135,11 @@ function resolve(
   return [...found]
 }
 
-/** Deletes the topics in steps. @param refusal for those that a mirror has copied */
+/**
+ * Deletes the topics one by one, and returns the response.
+ * @param refusal the error for a topic that a mirror has copied from another cluster, which is not
+ * deleted
+ */
 function* answered(
   services: AdminServices,
   found: readonly TopicImage[],
@@ -148,7 +158,7 @@ function* answered(
 
 function* deleted({ topics, logs }: AdminServices, topic: TopicImage): Steps<ApiError> {
   const steps = function* (): Steps<boolean> {
-    // Another request may have deleted it since it was found.
+    // Another request may have deleted the topic since it was looked up.
     if (!(yield* topics.deleteInSteps(topic))) return false
     yield* awaitInSteps(logs.syncRoot())
     return true

@@ -1,3 +1,9 @@
+/**
+ * Converts a group that has members between the classic protocol and the consumer protocol
+ * (KIP-848). An upgrade turns a classic group into a consumer group, and a downgrade does the
+ * reverse. Either is one batch of records that is applied without a pause, so the size of the group
+ * is limited.
+ */
 import {
   NOTHING_ASSIGNED,
   partitionCountOf,
@@ -30,17 +36,31 @@ import {
 import { GroupRefusal } from './refusal.ts'
 import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 
-/** An upgrade or downgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
+/**
+ * The maximum size of the protocols and assignments of a group that is converted. With the default
+ * `max.message.bytes`, a batch holds less than this.
+ */
 const MAX_CONVERTED_BYTES = 2 * 1024 * 1024
 const MAX_UPGRADED_MEMBERS = 2000
-/** The topics and partitions of all assignments. */
+/**
+ * The maximum total number of topics and partitions in the assignments of a group that is upgraded.
+ */
 const MAX_UPGRADED_ASSIGNED = 50_000
-/** A downgrade is also planned in that step. */
+/**
+ * The maximum number of members of a group that is downgraded. It is lower than for an upgrade,
+ * because a downgrade is also computed without a pause.
+ */
 const MAX_DOWNGRADED_MEMBERS = 500
-/** A partition of a target takes as long as so many bytes of protocols. */
+/**
+ * The number of bytes of protocols that take as long to convert as one partition of a target
+ * assignment.
+ */
 const BYTES_PER_PARTITION = 16
 
-/** Reads nothing but the beginning of each subscription. */
+/**
+ * Whether a classic group exceeds the limits for an upgrade. The check is cheap, because it reads
+ * only the topic count of each subscription.
+ */
 export function isTooLargeToUpgrade({
   members,
   protocolBytes,
@@ -55,7 +75,10 @@ export function isTooLargeToUpgrade({
   return protocolBytes > MAX_CONVERTED_BYTES || topics > MAX_TOPICS
 }
 
-/** Such a group stays a consumer group, as one above `group.max.size` does in Kafka. */
+/**
+ * Whether a consumer group with these members exceeds the limits for a downgrade. Such a group
+ * stays a consumer group, as one above `group.max.size` does in Kafka.
+ */
 export function isTooLargeToDowngrade(
   group: ConsumerGroup,
   members: readonly ConsumerMember[],
@@ -71,11 +94,14 @@ export function isTooLargeToDowngrade(
 }
 
 /**
- * A classic group as a consumer group: its members keep what they have, and their generation becomes their epoch.
+ * Builds the records that turn a classic group into a consumer group. Its members keep their
+ * assignments, and the generation becomes their epoch.
  *
- * Kafka: GroupMetadataManager.java, convertToConsumerGroup; modern/consumer/ConsumerGroup.java, fromClassicGroup
+ * Kafka: GroupMetadataManager.java, convertToConsumerGroup; modern/consumer/ConsumerGroup.java,
+ * fromClassicGroup
  * @returns the records of the new group
- * @throws GroupRefusal if the members' assignments hold more than partitions, or too many, or overlap
+ * @throws GroupRefusal if the members' assignments are malformed, contain user data, have too many
+ * partitions, or overlap
  */
 export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<GroupRecord[]> {
   const { groupId, generation } = classic
@@ -114,7 +140,11 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
   ]
 }
 
-/** Unlike in Kafka. A partition of an earlier topic of the same name would take the place of one that exists. */
+/**
+ * Removes the partitions that do not exist from an assignment, which Kafka does not do. A partition
+ * of an earlier topic with the same name would otherwise take the place of an existing one in the
+ * target.
+ */
 function existing(assigned: Assignment, { topicsById }: MetadataImage): Assignment {
   const target = new Map<string, readonly number[]>()
   for (const [topicId, partitions] of assigned) {
@@ -139,7 +169,7 @@ function consumerMember(
   member: GroupMember,
   image: MetadataImage,
 ): ConsumerMember {
-  // Members of a first join phase have not chosen a protocol yet.
+  // The group has not selected a protocol yet during its first join phase.
   const chosen = protocolName ?? member.protocols[0]?.name ?? null
   const { subscription, assigned } = ((): {
     readonly subscription: ReturnType<typeof readSubscription>
@@ -177,10 +207,11 @@ function consumerMember(
 }
 
 /**
- * A consumer group whose members all speak the classic protocol as a classic group; they have their targets as assignments.
+ * Builds the classic group that replaces a consumer group whose members all use the classic
+ * protocol. The members' target assignments become their assignments.
  *
  * Kafka: classic/ClassicGroup.java, fromConsumerGroup
- * @param change members that leave, and the member that takes a static one's place
+ * @param change the ids of the members that leave, and the member that replaces a static one
  */
 export function downgraded(
   group: ConsumerGroup,

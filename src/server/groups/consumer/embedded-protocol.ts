@@ -1,3 +1,10 @@
+/**
+ * Reads and writes the subscriptions and assignments that consumers of the classic protocol send
+ * each other through the broker. Each is an int16 with the version, followed by the message in that
+ * version.
+ *
+ * Kafka: clients/consumer/internals/ConsumerProtocol.java
+ */
 import type { Assignment } from '../../../assignors/assignment.ts'
 import { NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../../protocol/messages/consumer-protocol-assignment.ts'
@@ -18,15 +25,19 @@ import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { assignmentIn } from './records.ts'
 
 /**
- * What consumers of the classic protocol send each other through the broker: an int16 with the version, then the message
- * in that version. A later version is read as the newest that is known, because versions only add fields at the end.
- *
- * Kafka: clients/consumer/internals/ConsumerProtocol.java
+ * The newest known version. A later version is read as this one, because versions only add fields
+ * at the end.
  */
 const [, NEWEST] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
-/** Of a member: the topics that it names, and the topics and partitions that it owns. */
+/**
+ * The maximum number of array elements in a subscription: the topics that it names, and the topics
+ * and partitions that the member owns.
+ */
 const MAX_ELEMENTS = 100_000
-/** The topics and partitions of an assignment, which is read and ordered in one step. */
+/**
+ * The maximum number of topics and partitions in an assignment, which is read and ordered without a
+ * pause.
+ */
 const MAX_ASSIGNED = 25_000
 
 interface TopicPartitions {
@@ -34,7 +45,10 @@ interface TopicPartitions {
   readonly partitions: readonly number[]
 }
 
-/** @throws MalformedMessageError if the bytes are not a subscription, or say too much */
+/**
+ * Decodes a member's subscription.
+ * @throws MalformedMessageError if the bytes are not a subscription, or exceed the broker's limits
+ */
 export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription {
   const reader = new ProtocolReader(metadata, { maxElements: MAX_ELEMENTS })
   if (topicCountOf(metadata) > MAX_TOPICS) throw reader.error('there are too many topics')
@@ -48,10 +62,13 @@ export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription
   return subscription
 }
 
-/** An assignment may be that of an earlier topic of the same name. */
+/**
+ * Partition numbers below this are accepted even if the topic has fewer partitions, because the
+ * assignment may be for an earlier topic with the same name.
+ */
 const STALE_PARTITIONS = 10_000
 
-/** Partitions by the ids of their topics; those of unknown topics are left out. */
+/** Replaces topic names by topic ids, and leaves out the topics that do not exist. */
 export function withTopicIds(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
   image: MetadataImage,
@@ -62,7 +79,10 @@ export function withTopicIds(
   })
 }
 
-/** @throws if the bytes are not an assignment, or say too much */
+/**
+ * Decodes a member's assignment. Empty bytes are an empty assignment.
+ * @throws if the bytes are not an assignment, or exceed the broker's limits
+ */
 export function readAssignment(
   bytes: Buffer,
   image: MetadataImage,
@@ -74,17 +94,21 @@ export function readAssignment(
     Math.min(reader.int16(), NEWEST),
   )
   for (const { topic, partitions } of assignedPartitions) {
-    // They become keys of maps; see `int32Key`.
+    // The range is checked because the partition numbers become keys of maps; see `int32Key`.
     const end = Math.max(image.topics.get(topic)?.partitions.length ?? Infinity, STALE_PARTITIONS)
     if (partitions.some((each) => each < 0 || each >= end)) throw reader.error('no such partition')
   }
-  // Kafka 4.1 cannot always load a member with an empty list.
+  // Topics without partitions are dropped, because Kafka 4.1 cannot always load a member that has
+  // one.
   const filled = assignedPartitions.filter(({ partitions }) => partitions.length > 0)
   const assignment = assignmentIn(withTopicIds(filled, image))
   return { assignment, hasUserData: (userData?.length ?? 0) > 0 }
 }
 
-/** @param metadata the member's subscription: its assignment has the same version */
+/**
+ * Encodes an assignment for a member of the classic protocol.
+ * @param metadata the member's subscription, whose version the assignment gets
+ */
 export function writeAssignment(
   assignment: Assignment,
   metadata: Buffer,

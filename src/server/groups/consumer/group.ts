@@ -25,52 +25,87 @@ import { SubscriberCounts } from './subscriber-counts.ts'
 import type { MemberTimers } from './timers.ts'
 
 /**
- * Assigning: the next heartbeat computes new targets. Reconciling: members give partitions back or wait for them. Stable:
- * all have their targets.
+ * The state of a consumer group.
+ * - Empty: the group has no members.
+ * - Assigning: the next heartbeat computes a new target assignment.
+ * - Reconciling: members are revoking partitions or waiting for them.
+ * - Stable: all members have their target assignments.
  */
 export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
-/** About the memory of an assigned topic: as a target, in a member, and with its holders. */
+/**
+ * The approximate memory that an assigned topic takes in a target assignment, in a member and in
+ * the map of owners together.
+ */
 const TOPIC_BYTES = 400
-/** Of a partition there. It is twice what stays in the heap, as the process grows by that much. */
+/**
+ * The same estimate for an assigned partition. It is twice what stays in the heap, because the
+ * process grows by that much.
+ */
 const PARTITION_BYTES = 128
-/** Of a topic and of a partition in a target that its member has not taken up. */
+/**
+ * The approximate memory of a topic in a target assignment that its member has not received yet.
+ * The next constant is the same for a partition.
+ */
 const TARGET_TOPIC_BYTES = 112
 const TARGET_PARTITION_BYTES = 16
-/** Of a name among the {@link SubscriberCounts}. */
+/** The approximate memory of an entry in {@link SubscriberCounts}. */
 const COUNT_BYTES = 64
-/** At most. To find out would mean to read each expression with each count. */
+/**
+ * The most memory that a character of a regular expression can take. The exact size would require
+ * scanning every expression at every recount.
+ */
 const CHAR_BYTES = 2
 
 /**
- * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
- * are written now, so a restart finds the same group.
+ * A group of the consumer protocol (KIP-848). It changes only by replaying records, whether they
+ * are being loaded or have just been written, so a restart finds the same group. A member's target
+ * is the assignment that the assignor has computed for it, and a pattern is a regular expression
+ * that members subscribe to.
  *
- * Held: no partition is assigned to two members.
+ * Invariant: no partition is assigned to two members.
+ *
+ * The group also estimates its memory, for the broker-wide limit in server/groups/usage.ts.
  *
  * Kafka: coordinator/group/modern/consumer/ConsumerGroup.java, GroupMetadataManager.java (replay)
  */
 export class ConsumerGroup {
   readonly type = 'consumer'
   readonly groupId: string
-  /** `coordinatorHash` of its id. */
+  /**
+   * The `coordinatorHash` of the group id, which determines the group's partition of
+   * `__consumer_offsets`.
+   */
   readonly idHash: number
   readonly #members = new TimelineMap<ConsumerMember>()
+  /** The member id of each static member, by its instance id. */
   readonly #staticMembers = new ChurnedMap<string, string>()
   readonly #targets = new Map<string, Assignment>()
   readonly #patterns = new TimelineMap<ResolvedPattern>()
-  /** What they match together, once it was asked for: there may be thousands of them, and each offset's topic is asked about. */
+  /**
+   * A cache of the topics that any pattern matches. There may be thousands of patterns, and
+   * {@link isSubscribedTo} is called for the topic of each offset.
+   */
   #matched: ReadonlySet<string> | undefined
   #topicNames = new SubscriberCounts()
-  /** By topic, then partition: who has it or is giving it back. */
+  /**
+   * The id of the member that owns or is still revoking each partition, by topic id and partition.
+   */
   readonly #holders = new ChurnedMap<string, Map<number, string>>()
   readonly #lists = new SharedLists()
   #targetBytes = 0
-  /** Counted as targets are. A classic leader may have given one partition to several members, and it has one holder. */
+  /**
+   * The size of the members' current assignments, estimated in the same way as for targets.
+   * `#owners` may understate it, because a classic leader may have given one partition to several
+   * members.
+   */
   #assignedBytes = 0
-  /** How many members subscribe to each regular expression. They share its string: equal ones take long to compare. */
+  /**
+   * The number of members that subscribe to each pattern. They all share the string that is stored
+   * here, because equal but distinct strings take long to compare.
+   */
   readonly #patternCounts = new Map<string, { readonly pattern: string; count: number }>()
-  /** Undefined if it has to be counted again. */
+  /** The cached value of {@link protocolBytes}, or undefined if it must be counted again. */
   #protocolBytes: number | undefined
   #revision = 0
   #epoch = 0
@@ -78,13 +113,16 @@ export class ConsumerGroup {
   #assignmentEpoch = 0
   #assignedAtMs = 0
   #hasPartitionMetadata = false
-  /** By member id. */
+  /** The timers of each member, by member id. */
   readonly timers = new Map<string, MemberTimers>()
-  /** `topicsRevision` of the topics that the metadata hash was last compared with. */
+  /**
+   * The `topicsRevision` of the metadata image against which {@link metadataHash} was last checked.
+   * If it is undefined or differs from the current one, the next heartbeat computes the hash again.
+   */
   comparedRevision: object | undefined
-  /** Raised by each commit of offsets. */
+  /** The number of offset commits. Work that pauses compares it to detect a commit in between. */
   commitCount = 0
-  /** For `GroupUsage`: called with each record. */
+  /** The listener that `GroupUsage` sets. It is called for each replayed record. */
   onChange: ((group: ConsumerGroup) => void) | undefined
 
   constructor(groupId: string) {
@@ -92,22 +130,25 @@ export class ConsumerGroup {
     this.idHash = coordinatorHash(groupId)
   }
 
-  /** See `GroupCoordinator.assignedAtMs`. */
+  /**
+   * The time at which a member's current assignment was last recorded, by `performance.now()`, or 0
+   * if none was. The test helpers read it.
+   */
   get assignedAtMs(): number {
     return this.#assignedAtMs
   }
 
-  /** Raised by each record. */
+  /** A counter that rises with each replayed record. */
   get revision(): number {
     return this.#revision
   }
 
-  /** Raised by each change that asks for new targets. */
+  /** The group epoch, which rises with each change that requires a new target assignment. */
   get epoch(): number {
     return this.#epoch
   }
 
-  /** Of the subscribed topics. */
+  /** The hash of the metadata of the subscribed topics. */
   get metadataHash(): bigint {
     return this.#metadataHash
   }
@@ -121,18 +162,26 @@ export class ConsumerGroup {
     return this.#members
   }
 
-  /** By name, whether the topic exists or not. */
+  /**
+   * The number of members that subscribe to each topic by name, whether the topic exists or not.
+   */
   get topicNames(): Pick<SubscriberCounts, 'size' | 'get' | 'keys'> {
     return this.#topicNames
   }
 
-  /** The topics that members name, and those that each expression matches. */
+  /**
+   * The number of topics that members name, plus the number that each pattern matches. A topic may
+   * be counted more than once.
+   */
   get topicCount(): number {
     const { size } = this.#topicNames
     return this.#patterns.values().reduce((sum, { topics }) => sum + topics.length, size)
   }
 
-  /** The subscriptions of its members, what they match, and what is assigned; a list that several have counts once. */
+  /**
+   * The estimated memory of the members' subscriptions, the topics that their patterns match, and
+   * the assignments. A list of topics that several members share counts once.
+   */
   get protocolBytes(): number {
     return (this.#protocolBytes ??= this.#countProtocolBytes())
   }
@@ -148,7 +197,7 @@ export class ConsumerGroup {
       bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
       patternChars += topicPattern?.length ?? 0
     }
-    // The key of what it matches may be another string.
+    // Each pattern is counted once more, because its key in `#patterns` may be a separate string.
     for (const { length } of this.#patternCounts.keys()) patternChars += length
     return bytes + patternChars * CHAR_BYTES + this.#partitionBytes
   }
@@ -159,7 +208,11 @@ export class ConsumerGroup {
     return Math.max(held, this.#targetBytes, this.#assignedBytes)
   }
 
-  /** Whether a change of a member, with these records, adds partitions, targets, or a list of topics that others had shared. */
+  /**
+   * Whether the group's memory grows if a member changes from `before` to `next` with these
+   * records. It does if the member gets more partitions, if the targets grow, or if the member
+   * stops sharing its list of topics.
+   */
   growsWith(
     before: ConsumerMember,
     next: ConsumerMember,
@@ -167,7 +220,8 @@ export class ConsumerGroup {
   ): boolean {
     if (records.length === 0) return false
     if (partitionCountOf(next.assigned) > partitionCountOf(before.assigned)) return true
-    // Not those of `before`, if it takes the place of a static member.
+    // Use the list that is stored under the new member id, which differs from that of `before` if a
+    // static member is being replaced.
     const { topicNames } = this.#members.get(next.memberId) ?? before
     if (this.#lists.growsWith(topicNames, next.topicNames)) return true
     const sizes = new Map<string, number>()
@@ -180,12 +234,15 @@ export class ConsumerGroup {
     return bytes > this.#targetBytes && bytes > this.#partitionBytes
   }
 
-  /** Regular expressions with the topics that they match. */
+  /** The resolved patterns, each with the topics that it matches. */
   get patterns(): Pick<TimelineMap<ResolvedPattern>, 'size' | 'get' | 'has' | 'keys' | 'values'> {
     return this.#patterns
   }
 
-  /** An older Kafka has left a record that nobody needs any more. */
+  /**
+   * Whether the group has an obsolete ConsumerGroupPartitionMetadata record, which an older Kafka
+   * has written.
+   */
   get hasPartitionMetadata(): boolean {
     return this.#hasPartitionMetadata
   }
@@ -202,11 +259,12 @@ export class ConsumerGroup {
     return this.#members.get(this.#staticMembers.get(instanceId) ?? '')
   }
 
-  /** Undefined for a member that no target was computed for. */
+  /** Returns a member's target assignment, or undefined if none has been computed for it. */
   target(memberId: string): Assignment | undefined {
     return this.#targets.get(memberId)
   }
 
+  /** Whether a member owns the partition or is still revoking it. */
   isHeld(topicId: string, partition: number): boolean {
     return this.#holders.get(topicId)?.has(partition) === true
   }
@@ -215,7 +273,7 @@ export class ConsumerGroup {
     return this.#patternCounts.get(pattern)?.count ?? 0
   }
 
-  /** Of different regular expressions that members subscribe to, resolved or not. */
+  /** The number of distinct patterns that members subscribe to, resolved or not. */
   get subscribedPatternCount(): number {
     return this.#patternCounts.size
   }
@@ -232,7 +290,10 @@ export class ConsumerGroup {
     this.timers.clear()
   }
 
-  /** Takes a record over. @returns whether the group is still there */
+  /**
+   * Applies a record to the group.
+   * @returns false if the record is the group's tombstone
+   */
   replay(record: GroupRecord): boolean {
     this.#revision++
     this.onChange?.(this)
@@ -291,7 +352,8 @@ export class ConsumerGroup {
       topicPattern: this.#patternCounts.get(pattern ?? '')?.pattern ?? pattern,
       classic: classic && {
         ...classic,
-        // In a record that was read they are part of a buffer that the next read fills.
+        // The metadata is copied, because in a loaded record it points into a buffer that the next
+        // read overwrites.
         supportedProtocols: classic.supportedProtocols.map(({ name, metadata }) => ({
           name,
           metadata: lastingCopy(metadata),
@@ -329,7 +391,8 @@ export class ConsumerGroup {
     if (value === null) return
     const { topics, version, timestamp } = value
     const ordered = hashSetOrder(topics, javaStringHash)
-    // Measured now and remembered, as the lists of members are.
+    // `sizeOfNames` caches its result. Measure the list here, so that the next recount need not
+    // measure all lists at once.
     sizeOfNames(ordered)
     const shared = this.#patternCounts.get(pattern)?.pattern ?? pattern
     this.#patterns.set(shared, { topics: ordered, version, timestamp })
@@ -345,7 +408,8 @@ export class ConsumerGroup {
 
   #countNames(before: readonly string[], after: readonly string[]): void {
     if (before === after) return
-    // Measured now and remembered: the next count would measure all lists in one step.
+    // `sizeOfNames` caches its result. Measure the list here, so that the next recount need not
+    // measure all lists at once.
     sizeOfNames(after)
     this.#lists.count(before, -1)
     this.#lists.count(after, 1)
@@ -386,7 +450,8 @@ export class ConsumerGroup {
     this.#release(memberId)
     this.#members.delete(memberId)
     if (this.#members.size === 0) {
-      // An empty group may stay for a week, and counts against no limit of bytes.
+      // Free this memory, because an empty group may stay for a week and counts against no limit on
+      // bytes.
       this.#topicNames = new SubscriberCounts()
       this.comparedRevision = undefined
     }
@@ -395,8 +460,10 @@ export class ConsumerGroup {
   }
 
   /**
-   * Nobody holds the member's partitions and instance id, unless another has taken them over.
-   * @param next what it takes again at once
+   * Releases a member's partitions and instance id, except those that another member has taken
+   * over.
+   * @param next the assignment that the member is about to get. Topics whose partitions it keeps
+   * are skipped.
    */
   #release(memberId: string, next = NOTHING_ASSIGNED): void {
     this.#protocolBytes = undefined
@@ -426,7 +493,7 @@ function sizeOfTarget(target = NOTHING_ASSIGNED): number {
   return target.size * TARGET_TOPIC_BYTES + partitionCountOf(target) * TARGET_PARTITION_BYTES
 }
 
-/** The member has followed the targets of this epoch. */
+/** Whether a member has fully reached its target assignment of this epoch. */
 export function isReconciled({ state, epoch }: ConsumerMember, assignmentEpoch: number): boolean {
   return state === MEMBER_STATES.stable && epoch === assignmentEpoch
 }

@@ -10,11 +10,12 @@ import { JOINING, LEAVING, LEAVING_STATIC, type ConsumerMember } from './member.
 import type { Goal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
 
-/** First version in which members make their own ids. */
+/** The first version of ConsumerGroupHeartbeat in which members generate their own ids. */
 const OWN_ID_VERSION = 1
 
 /**
- * Refuses a heartbeat that no group has to be looked at for.
+ * Validates the fields of a ConsumerGroupHeartbeat request, as far as that is possible without
+ * looking at its group.
  *
  * Kafka: GroupCoordinatorService.java, throwIfConsumerGroupHeartbeatRequestIsInvalid
  * @throws GroupRefusal
@@ -31,7 +32,8 @@ export function checkHeartbeat(
   checkText(request.groupId, 'GroupId')
   checkText(request.instanceId, 'InstanceId')
   checkText(request.rackId, 'RackId')
-  // An id that the broker has made for a classic member is longer than that of its client.
+  // Only a joining member's id is limited. An id that the broker has generated for a classic member
+  // is longer than its client id, and may exceed the limit.
   const newId = memberEpoch === JOINING ? request.memberId : null
   const { clientId, instanceId, rackId, subscribedTopicNames: topics } = request
   if ([newId, clientId, instanceId, rackId].some(isLongName) || topics?.some(isLongName) === true) {
@@ -66,9 +68,10 @@ export function checkHeartbeat(
 }
 
 /**
- * A member may be one epoch behind if the last answer did not reach it. Who joins anew has given up everything, and may always;
- * Kafka 4.1 refuses it until its session is over, Kafka 4.2 does not.
- * @throws GroupRefusal
+ * Checks the epoch in a member's heartbeat. A member may still be at its previous epoch if the last
+ * response did not reach it. A member that joins again has given up all its partitions, and is
+ * always accepted, as in Kafka 4.2. Kafka 4.1 refuses it until its session has expired.
+ * @throws GroupRefusal with FENCED_MEMBER_EPOCH
  */
 export function checkMemberEpoch(
   member: ConsumerMember,
@@ -93,7 +96,7 @@ function isPartOf(owned: Goal['owned'], assigned: Assignment): boolean {
   )
 }
 
-/** A text of blanks counts as empty; one that is not given does not. */
+/** Refuses a string that is empty or only whitespace. Null is accepted. */
 function checkText(value: string | null, name: string): void {
   if (value?.trim() === '') throw invalid(`${name} can't be empty.`)
 }

@@ -1,20 +1,29 @@
 import type { Steps } from '../../../base/concurrency/steps.ts'
 
+/** A request in the queue of its group. `wake` resumes it once it is first. */
 interface Place {
   readonly memberId: string
   wake?: () => void
 }
 
-/** The heartbeats that are not answered yet. Those of one group are handled one after the other, as they came. */
+/**
+ * Serializes the heartbeats and joins of each consumer group. Their work pauses between steps
+ * (base/concurrency/steps.ts), so the requests of one group would otherwise interleave. They are
+ * handled one at a time, in the order of arrival.
+ */
 export class HeartbeatQueue {
-  /** By group; the first is being handled. */
+  /** The unanswered requests, by group id. The first of each queue is being handled. */
   readonly #queues = new Map<string, Place[]>()
 
+  /** Whether a request of the member is waiting or being handled. */
   has(groupId: string, memberId: string): boolean {
     return this.#queues.get(groupId)?.some((place) => place.memberId === memberId) === true
   }
 
-  /** Who begins these steps must take them to their end: the group waits for that. */
+  /**
+   * Runs `steps` after the group's earlier requests have finished. A caller that starts the
+   * returned steps must run them to their end, because later requests of the group wait for that.
+   */
   *inOrder<Result>(
     { groupId, memberId }: { readonly groupId: string; readonly memberId: string },
     steps: Steps<Result>,

@@ -5,25 +5,38 @@ import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { isWide } from '../../long-names.ts'
 import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'
 
-/** How far a member has followed its target, by the numbers in its record. Kafka: coordinator/group/modern/MemberState.java */
+/**
+ * How far a member has been reconciled with its target assignment. The values are those in its
+ * record.
+ *
+ * Kafka: coordinator/group/modern/MemberState.java
+ */
 export const MEMBER_STATES = {
-  /** It has all of it. */
+  /** The member has its whole target assignment. */
   stable: 0,
-  /** It must give partitions back first. */
+  /** The member must revoke partitions before it can proceed. */
   unrevoked: 1,
-  /** Others must. */
+  /** The member waits for other members to release partitions of its target. */
   unreleased: 2,
 } as const
 
-/** The epoch of who joins, who leaves, and which static member leaves for a moment. */
+/**
+ * The special member epochs of a heartbeat: a member joins, a member leaves, or a static member
+ * leaves and intends to return.
+ */
 export const JOINING = 0
 export const LEAVING = -1
 export const LEAVING_STATIC = -2
 
-/** A member of a consumer group. Never changed in place. Kafka: modern/consumer/ConsumerGroupMember.java */
+/**
+ * A member of a consumer group (KIP-848). The object is immutable, so each change creates a new
+ * one.
+ *
+ * Kafka: modern/consumer/ConsumerGroupMember.java
+ */
 export interface ConsumerMember {
   readonly memberId: string
-  /** Of a static member, else null. */
+  /** The `group.instance.id` of a static member, or null for a dynamic member. */
   readonly instanceId: string | null
   readonly rackId: string | null
   readonly clientId: string
@@ -31,19 +44,22 @@ export interface ConsumerMember {
   readonly rebalanceTimeoutMs: number
   /** Topics subscribed to by name, in the order of a Java `HashSet`. */
   readonly topicNames: readonly string[]
-  /** The regular expression subscribed to; empty or null without one. */
+  /** The regular expression that the member subscribes to. It is empty or null if there is none. */
   readonly topicPattern: string | null
-  /** The assignor that it prefers. */
+  /** The name of the assignor that the member prefers, or null if it has no preference. */
   readonly serverAssignor: string | null
-  /** Of a member that speaks the classic protocol, else null. */
+  /**
+   * The session timeout and protocols of a member that uses the classic protocol, or null for any
+   * other member.
+   */
   readonly classic: ClassicMemberMetadata | null
   readonly epoch: number
   readonly previousEpoch: number
-  /** One of {@link MEMBER_STATES}; a newer Kafka may know more. */
+  /** One of {@link MEMBER_STATES}, or an unknown state that a newer Kafka has written. */
   readonly state: number
-  /** What it may read from now. */
+  /** The partitions that the member may consume at present. */
   readonly assigned: Assignment
-  /** What it must give back before it goes on. */
+  /** The partitions that the member must revoke before it can proceed. */
   readonly revoking: Assignment
 }
 
@@ -68,14 +84,21 @@ export function newMember(memberId: string): ConsumerMember {
 }
 
 const MANY_NAMES = 1000
+/** The results of {@link prepareNames}, keyed by the list of names in the record. */
 const prepared = new WeakMap<readonly string[], readonly string[]>()
 
-/** Names as a member holds them. */
+/**
+ * Returns topic names in the form of `ConsumerMember.topicNames`: without duplicates, and in the
+ * order of a Java `HashSet`.
+ */
 export function topicNamesOf(names: readonly string[]): readonly string[] {
   return prepared.get(names) ?? hashSetOrder([...new Set(names)], javaStringHash)
 }
 
-/** Orders and measures many names in a step of their own, before their record is taken over. */
+/**
+ * Orders and measures the topic names of a member's record ahead of time, if there are many. The
+ * results are cached, so the replay of the record, which cannot pause, stays short.
+ */
 export function* prepareNames({ type, value }: GroupRecord): Generator<void, void, void> {
   if (type !== 'ConsumerGroupMemberMetadata' || value === null) return
   const names = value.subscribedTopicNames
@@ -87,11 +110,13 @@ export function* prepareNames({ type, value }: GroupRecord): Generator<void, voi
   yield
 }
 
-/** A string's header and the place of its address, roughly. */
+/** The approximate memory of a string's header and of the pointer to it. */
 const NAME_BYTES = 24
 const sizes = new WeakMap<readonly string[], number>()
 
-/** The memory that a list of names takes. */
+/**
+ * Estimates the memory that a list of names takes, in bytes. The result is cached for each array.
+ */
 export function sizeOfNames(names: readonly string[]): number {
   const known = sizes.get(names)
   if (known !== undefined) return known
@@ -116,7 +141,7 @@ export function isSameSet(some: readonly string[], others: readonly string[]): b
   return some.every((name) => known.has(name))
 }
 
-/** What the record of a member's subscription holds is the same. */
+/** Whether two members would have the same ConsumerGroupMemberMetadata record. */
 export function isSameSubscription(a: ConsumerMember, b: ConsumerMember): boolean {
   return (
     a.memberId === b.memberId &&
@@ -144,7 +169,10 @@ function isSameClassic(a: ClassicMemberMetadata | null, b: ClassicMemberMetadata
   )
 }
 
-/** What the record of a member's assignment holds is the same. */
+/**
+ * Whether two members would have the same value in their ConsumerGroupCurrentMemberAssignment
+ * records.
+ */
 export function isSameProgress(a: ConsumerMember, b: ConsumerMember): boolean {
   return (
     a.epoch === b.epoch &&

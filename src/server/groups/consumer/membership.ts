@@ -51,43 +51,64 @@ import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashOf } from './subscriptions.ts'
 import { MemberTimers } from './timers.ts'
 
-/** The record of a member with so many takes under a millisecond. */
+/**
+ * The number of assigned partitions up to which a member's record takes less than a millisecond to
+ * write.
+ */
 const FEW_PARTITIONS = 1000
 
-/** Pause before a member is taken out again, if its records could not be written. */
+/**
+ * The delay before the removal of an expired member is retried, if its records could not be
+ * written.
+ */
 const RETRY_MS = 500
-/** The hash of so many topics takes up to 20 ms. */
+/**
+ * The maximum number of topics whose metadata hash is computed without a pause. This many take up
+ * to 20 ms.
+ */
 const HASHED_AT_ONCE = 5000
 
-/** Settings of consumer groups; functions because they may be altered. */
+/**
+ * The settings of consumer groups. They are functions because the configs can be altered while the
+ * broker runs.
+ */
 export interface ConsumerGroupSettings {
-  /** Names, the default first. */
+  /** Returns the names of the enabled assignors, with the default first. */
   readonly assignors: () => readonly string[]
-  /** Members of a group. */
+  /** Returns the maximum number of members in a consumer group. */
   readonly maxSize: () => number
-  /** Members of a classic group. */
+  /** Returns the maximum number of members in a classic group. */
   readonly maxClassicSize: () => number
   readonly sessionTimeoutMs: (groupId: string) => number
   readonly heartbeatIntervalMs: (groupId: string) => number
-  /** Whether groups with members change from the classic protocol to this one, or back. */
+  /**
+   * Whether a group that has members may be converted from the classic protocol to the consumer
+   * protocol (`upgrade`), or back (`downgrade`).
+   */
   readonly allows: (conversion: 'upgrade' | 'downgrade') => boolean
 }
 
 export interface HeartbeatRequest extends ConsumerGroupHeartbeatRequest {
   readonly clientId: string
   readonly clientHost: string
-  /** Whether the member may know of a topic that its regular expression matches. */
+  /**
+   * Whether the client is authorized to describe a topic. Its regular expression matches only such
+   * topics.
+   */
   readonly maySee?: ((topic: string) => boolean) | undefined
-  /** Why its regular expression is not valid. */
+  /**
+   * The reason why the request's regular expression is invalid, or undefined if it is valid or
+   * needed no check.
+   */
   readonly patternFault?: string | undefined
 }
 
 export interface HeartbeatAnswer {
   readonly memberId: string
   readonly memberEpoch: number
-  /** 0 for who leaves. */
+  /** The interval until the next heartbeat, or 0 for a member that leaves. */
   readonly heartbeatIntervalMs: number
-  /** Null if the member knows it already. */
+  /** The member's assignment, or null if the member knows it already. */
   readonly assignment: Assignment | null
 }
 
@@ -97,9 +118,13 @@ export interface ConsumerMembershipOptions {
   readonly image: () => MetadataImage
   readonly settings: ConsumerGroupSettings
   readonly patterns: PatternResolver
-  /** Of the subscriptions and protocols of all members together. */
+  /** The limit for the total size of the subscriptions, protocols and assignments of all groups. */
   readonly maxProtocolBytes: number
-  /** A classic group has become a consumer group, or the other way round. */
+  /**
+   * Called with the classic group after it has become a consumer group (`upgrade`), or has replaced
+   * one. With `downgrade` its members must rebalance. With `replace` a classic member took the
+   * place of a static one, and no rebalance is needed.
+   */
   readonly onConverted: (
     classic: ClassicGroup,
     conversion: 'upgrade' | 'downgrade' | 'replace',
@@ -107,14 +132,20 @@ export interface ConsumerMembershipOptions {
 }
 
 /**
- * Members of consumer groups: heartbeats, by which they join, follow their targets and leave, and time limits. An operation
- * makes records, writes them in one batch and answers; a refused one changes nothing.
+ * The state machine of consumer groups (KIP-848). It handles the heartbeats with which members
+ * join, move towards their target assignments and leave, and it enforces their timeouts.
+ *
+ * An operation builds records, writes them in one batch and then answers, so a refused operation
+ * changes nothing. The records are built in `Steps` (base/concurrency/steps.ts), between which
+ * other requests run.
  *
  * Kafka: coordinator/group/GroupMetadataManager.java (consumerGroup… methods)
  */
 export class ConsumerMembership {
   readonly options: ConsumerMembershipOptions
-  /** By group: who has exceeded a time limit a moment ago. */
+  /**
+   * The ids of the members that have exceeded a timeout and are about to be removed, by group id.
+   */
   readonly #late = new Map<string, Set<string>>()
   readonly #queue = new HeartbeatQueue()
 
@@ -128,8 +159,9 @@ export class ConsumerMembership {
   }
 
   /**
-   * Other heartbeats and joins of the group wait for the work; after any other change of the group it begins again.
-   * @param work plans in steps and writes in the last one
+   * Runs work on a group after its earlier heartbeats and joins, and makes later ones wait. If the
+   * group changes in any other way between two steps, the work starts again.
+   * @param work builds its records in steps, and writes them in the last one
    * @throws GroupRefusal if the group keeps changing
    */
   inOrder<Result>(
@@ -141,7 +173,7 @@ export class ConsumerMembership {
     const refuse = (): never => {
       const group = table.refusal(request.groupId) ?? table.find(request.groupId)
       if (typeof group === 'object' && group.type === 'consumer') {
-        // Who is refused is not silent.
+        // A refused request still shows that the member is alive.
         const member = group.members.get(request.memberId)
         if (member !== undefined) this.restartSession(group, member)
       }
@@ -158,7 +190,7 @@ export class ConsumerMembership {
     return yield* this.#stay(request)
   }
 
-  /** A member joins, or is heard of again. */
+  /** Handles the heartbeat of a member that joins or stays in the group. */
   *#stay(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { memberEpoch } = request
     const { table, settings, patterns } = this.options
@@ -193,7 +225,7 @@ export class ConsumerMembership {
     for (const record of records) yield* prepareNames(record)
     if (records.length > 0) yield
     const batch = yield* table.encode(groupId, records)
-    // Other groups may have taken the room meanwhile.
+    // Check the limits again, because other groups may have grown during the pauses.
     this.#checkRoom(group, request)
     if (classic !== undefined || group.growsWith(member, next, records))
       this.#checkGrowth(group, member)
@@ -217,8 +249,10 @@ export class ConsumerMembership {
   }
 
   /**
-   * The group that a heartbeat is for. An empty classic group gives way to a new one, one with members becomes a consumer group.
-   * @param records gets what that takes
+   * Returns the consumer group that a heartbeat is for. A join creates a missing group, replaces an
+   * empty classic group, and upgrades a classic group that has members, which is then returned as
+   * `classic`. A new group enters the table only when the records are written.
+   * @param records receives the records of the replacement or upgrade
    */
   *#groupFor(
     groupId: string,
@@ -257,13 +291,18 @@ export class ConsumerMembership {
     return { group, classic: known }
   }
 
-  /** @throws GroupRefusal if there are too many groups or members, or all members together say too much */
+  /**
+   * Checks the broker's limits for a heartbeat.
+   * @throws GroupRefusal if there are too many groups or members, or if the request's new
+   * subscription would exceed the limit on bytes
+   */
   #checkRoom(group: ConsumerGroup, request: HeartbeatRequest): void {
     const { table, maxProtocolBytes } = this.options
     const { groupId, memberId, subscribedTopicNames: names } = request
     const { topicNames = [], topicPattern = null } = group.members.get(memberId) ?? {}
     const pattern = request.subscribedTopicRegex
-    // Even a short name may stand for thousands of partitions.
+    // Any new name counts as growth, because even a short one may stand for thousands of
+    // partitions.
     const known = new Set(names === null ? [] : topicNames)
     const isMore =
       names?.some((name) => !known.has(name)) === true ||
@@ -278,7 +317,11 @@ export class ConsumerMembership {
     this.checkSize(group, memberId)
   }
 
-  /** A group also grows without a new name. @throws GroupRefusal if there is no room: the member keeps what it has, and asks again */
+  /**
+   * Checks the limit on bytes for a group that grows without a new subscription, for example by
+   * more assigned partitions.
+   * @throws GroupRefusal if there is no room. The member then keeps its assignment, and retries.
+   */
   #checkGrowth(group: ConsumerGroup, before: ConsumerMember): void {
     const { table, maxProtocolBytes } = this.options
     if (table.usage.protocolBytes <= maxProtocolBytes) return
@@ -289,7 +332,9 @@ export class ConsumerMembership {
     throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')
   }
 
-  /** @throws GroupRefusal if the group has no place for another member */
+  /**
+   * @throws GroupRefusal if the member is new, and the group or the broker has no room for another
+   */
   checkSize(group: ConsumerGroup, memberId: string): void {
     const { settings, table } = this.options
     if (memberId !== '' && group.members.has(memberId)) return
@@ -305,7 +350,12 @@ export class ConsumerMembership {
     }
   }
 
-  /** Writes the records of a plan in one batch and takes them over. @throws GroupRefusal if that fails; nothing has changed then */
+  /**
+   * Appends the batch that was encoded from `records`, applies the records, and returns the group
+   * as it is in the table.
+   * @param planned the batch, and the metadata image from which the records were computed
+   * @throws GroupRefusal if the append fails, in which case nothing has changed
+   */
   write(
     { groupId }: ConsumerGroup,
     records: readonly GroupRecord[],
@@ -316,7 +366,7 @@ export class ConsumerMembership {
     const group = table.find(groupId)
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
-    // Topics that have changed since the plan are noticed by the next heartbeat.
+    // If topics have changed since the records were computed, the next heartbeat notices it.
     group.comparedRevision = planned.image.topicsRevision
     return group
   }
@@ -345,7 +395,8 @@ export class ConsumerMembership {
       member.epoch !== LEAVING_STATIC ||
       partitionCountOf(member.assigned) <= FEW_PARTITIONS
     ) {
-      // Kafka writes the same record again for a member that is away, however large it is.
+      // A repeated leave rewrites the record only if it is small. Kafka writes it again however
+      // large it is.
       const away = { ...member, epoch: LEAVING_STATIC, revoking: new Map<string, number[]>() }
       this.options.table.write(groupId, [progressRecord(groupId, away)])
     }
@@ -353,7 +404,8 @@ export class ConsumerMembership {
   }
 
   /**
-   * Takes members out of the group. If only members of the classic protocol are left, it becomes a classic group.
+   * Removes members from the group. If only members of the classic protocol are left, the group is
+   * downgraded to a classic group where that is allowed.
    *
    * Kafka: consumerGroupFenceMembers
    */
@@ -368,7 +420,8 @@ export class ConsumerMembership {
     const patterns = new Set(members.map(patternOf))
     const unused = [...patterns].filter((pattern) => pattern !== undefined && !left.has(pattern))
     const image = this.options.image()
-    // A group of more topics keeps its hash. The next heartbeat computes it in steps, and may raise the epoch once more.
+    // A group with too many topics keeps its old hash for the moment. The next heartbeat computes
+    // the hash in steps, and may raise the epoch once more.
     const isHashed = Math.min(group.topicCount, image.topics.size) <= HASHED_AT_ONCE
     const hash = isHashed ? metadataHashOf(membership, image) : group.metadataHash
     if (!isHashed) group.comparedRevision = undefined
@@ -379,7 +432,10 @@ export class ConsumerMembership {
     ])
   }
 
-  /** @param replaced a member whose place a classic one takes */
+  /**
+   * Whether a group with these members can become a classic group.
+   * @param replaced a member that a classic member is about to replace
+   */
   #canDowngrade(
     group: ConsumerGroup,
     members: readonly ConsumerMember[],
@@ -397,8 +453,12 @@ export class ConsumerMembership {
   }
 
   /**
-   * @param change.joining takes the place of a static member, and the group goes on without a rebalance
-   * @returns false if the classic group does not fit a batch; nothing has changed then
+   * Replaces a consumer group by a classic group.
+   * @param change.gone the ids of the members that leave
+   * @param change.joining a member that replaces a static one, in which case the group continues
+   * without a rebalance
+   * @param before the records to write first in the same batch
+   * @returns false if the classic group does not fit in a batch, in which case nothing has changed
    */
   downgrade(
     group: ConsumerGroup,
@@ -424,12 +484,18 @@ export class ConsumerMembership {
     return true
   }
 
-  /** Whether the group consists of classic members when this one, a consumer, is replaced by one of them. */
+  /**
+   * Whether the group can become a classic group once `replaced`, its last member of the consumer
+   * protocol, is replaced by a classic member.
+   */
   canDowngradeWithout(group: ConsumerGroup, replaced: ConsumerMember): boolean {
     return replaced.classic === null && this.#canDowngrade(group, group.members.values(), replaced)
   }
 
-  /** New targets are computed with the next heartbeat. @returns false if the group has no members */
+  /**
+   * Raises the group epoch, so that the next heartbeat computes a new target assignment.
+   * @returns false if the group has no members
+   */
   rebalance(group: ConsumerGroup): boolean {
     if (group.members.size === 0) return false
     const { groupId, epoch, metadataHash } = group
@@ -437,7 +503,7 @@ export class ConsumerMembership {
     return true
   }
 
-  /** The time limits of a member. */
+  /** Returns a member's timers, and creates them on first use. */
   timersOf(group: ConsumerGroup, memberId: string): MemberTimers {
     let timers = group.timers.get(memberId)
     if (timers === undefined) {
@@ -447,7 +513,6 @@ export class ConsumerMembership {
     return timers
   }
 
-  /** The member was heard of. */
   restartSession(
     group: ConsumerGroup,
     { memberId, classic }: Pick<ConsumerMember, 'memberId' | 'classic'>,
@@ -455,19 +520,25 @@ export class ConsumerMembership {
     this.#startSession(group, memberId, classic?.sessionTimeoutMs)
   }
 
-  /** Its timer must not keep the metadata of a classic member. */
+  /**
+   * Starts a member's session timer. It takes the id instead of the member, so that the timer's
+   * callback does not keep a classic member's metadata in memory.
+   */
   #startSession(group: ConsumerGroup, memberId: string, classicMs: number | undefined): void {
     const { groupId } = group
     const timeoutMs = classicMs ?? this.options.settings.sessionTimeoutMs(groupId)
     const { session } = this.timersOf(group, memberId)
     session.start(timeoutMs, () => {
-      // Who waits for the heartbeats of others is not silent.
+      // A member whose heartbeat is queued behind those of other members is alive.
       if (this.#queue.has(groupId, memberId)) this.#startSession(group, memberId, classicMs)
       else this.expire(groupId, memberId)
     })
   }
 
-  /** Takes out a member that has exceeded a time limit, with all that do so at the same moment: each change costs a look at the whole group. */
+  /**
+   * Schedules the removal of a member that has exceeded a timeout. Members that expire at the same
+   * moment are removed together, because each change goes through the whole group.
+   */
   expire(groupId: string, memberId: string): void {
     const late = this.#late.get(groupId)
     if (late !== undefined) {
@@ -482,7 +553,8 @@ export class ConsumerMembership {
     const late = [...(this.#late.get(groupId) ?? [])]
     this.#late.delete(groupId)
     const { table } = this.options
-    // If its partition is read anew, all its members get new timers.
+    // If the group's partition is being reloaded, nothing is to be done, because all members then
+    // get new timers.
     const group = table.refusal(groupId) === undefined ? table.find(groupId) : undefined
     if (group?.type !== 'consumer') return
     const all = late.flatMap((memberId) => group.members.get(memberId) ?? [])
@@ -500,6 +572,10 @@ export class ConsumerMembership {
     }
   }
 
+  /**
+   * Starts the rebalance timeout of a member that has just been told to revoke partitions, and
+   * stops it once the member has none to revoke.
+   */
   #limitRevocation(
     group: ConsumerGroup,
     before: ConsumerMember | undefined,
@@ -519,7 +595,7 @@ export class ConsumerMembership {
     }
   }
 
-  /** Starts the time limits of a group that was read from the log. */
+  /** Starts the members' timers in a group that was loaded from the log. */
   resume(group: ConsumerGroup): void {
     for (const member of group.members.values()) {
       this.restartSession(group, member)
@@ -528,7 +604,10 @@ export class ConsumerMembership {
   }
 }
 
-/** A member with what its heartbeat says; what that leaves out stays. */
+/**
+ * Returns the member with the fields of its heartbeat applied. Fields that the heartbeat omits keep
+ * their values.
+ */
 function withRequest(member: ConsumerMember, request: HeartbeatRequest): ConsumerMember {
   const { rebalanceTimeoutMs, subscribedTopicNames: names } = request
   return {

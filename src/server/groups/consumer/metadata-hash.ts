@@ -1,3 +1,8 @@
+/**
+ * Computes the metadata hash of a consumer group, by which the coordinator notices that a
+ * subscribed topic has changed. The hash is stored in the group's record, so it is computed exactly
+ * as in Kafka.
+ */
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { loadCodecLibrary } from '../../../records/codec-library.ts'
 import { parseUuid, UUID_BYTES } from '../../../base/bytes/uuid.ts'
@@ -17,9 +22,10 @@ function hashOf(bytes: Uint8Array): bigint {
 const hashes = new WeakMap<TopicImage, bigint>()
 
 /**
- * The hash of a topic's id, name and partitions. This broker has no rack, which would be part of it.
+ * Returns the hash of a topic's id, name and partitions. Kafka also hashes the racks of the
+ * replicas, but this broker has no rack. The input is little-endian:
  *
- *   0x00, id (two int64), name (UTF-16 units, then their number), number of partitions, the number of each; little-endian
+ *    0x00, id (two int64), name (UTF-16 units, then their number), partition count, each partition number
  *
  * Kafka: coordinator/group/Utils.java, computeTopicHash
  */
@@ -40,10 +46,10 @@ export function topicHash(topic: TopicImage): bigint {
 }
 
 /**
- * The hash of the topics that a group subscribes to; it changes when one of them does.
+ * Returns the hash of all topics that a group subscribes to, which changes when one of them does.
  *
  * Kafka: coordinator/group/Utils.java, computeGroupHash
- * @param topicHashes by topic name; topics that do not exist are left out
+ * @param topicHashes the hash of each existing topic, by its name
  */
 export function* groupHash(topicHashes: ReadonlyMap<string, bigint>): Steps<bigint> {
   if (topicHashes.size === 0) return 0n
@@ -55,7 +61,7 @@ export function* groupHash(topicHashes: ReadonlyMap<string, bigint>): Steps<bigi
   return hashOf(bytes)
 }
 
-/** UTF-16 units, then their number. */
+/** Writes a string's UTF-16 units followed by their number, and returns the position after them. */
 function writeText(bytes: Buffer, text: string, at: number): number {
   return bytes.writeInt32LE(text.length, at + bytes.write(text, at, 'utf16le'))
 }

@@ -1,21 +1,25 @@
 import { GroupRefusal } from './refusal.ts'
 
+/** A task in the queue. */
 interface Waiting {
+  /** The total length of the task's regular expressions. */
   readonly chars: number
+  /** Whether the task counts against the queue's capacity, and so may be refused. */
   readonly needsPlace: boolean
   readonly run: () => Promise<void>
   readonly refuse: (refusal: GroupRefusal) => void
 }
 
 /**
- * Work on regular expressions, one after the other. Long expressions cost most, and people write short ones: so the shortest and the
- * oldest take turns, and the longest loses its place if there are too many.
+ * A queue that runs tasks on consumers' regular expressions one at a time. Long expressions cost
+ * the most, while real ones are short. The queue therefore alternates between the oldest and the
+ * shortest task, and refuses the longest if it is over its capacity.
  */
 export class PatternQueue {
   readonly #places: number
-  /** In the order of arrival. */
+  /** The tasks that have not started, in the order of arrival. */
   readonly #waiting = new Set<Waiting>()
-  /** Those that have a place, the running one among them. */
+  /** The tasks that count against the capacity, including the running one. */
   readonly #placed = new Set<Waiting>()
   #isRunning = false
 
@@ -24,8 +28,9 @@ export class PatternQueue {
   }
 
   /**
-   * @param size.chars of the expressions
-   * @throws GroupRefusal if it gets no place, or loses it
+   * Queues `work`, and resolves with its result.
+   * @throws GroupRefusal if the queue is over its capacity and this is its longest waiting task,
+   * whether on arrival or later
    */
   run<Result>(
     size: Pick<Waiting, 'chars' | 'needsPlace'>,

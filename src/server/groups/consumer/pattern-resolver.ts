@@ -12,20 +12,38 @@ import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 import { TOO_MANY_MATCHES, type TopicPatterns } from './topic-patterns.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
-/** Topics are not searched more often. Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS */
+/**
+ * The minimum time between two resolutions of a group's expressions.
+ *
+ * Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS
+ */
 const LEAST_INTERVAL_MS = 10_000
-/** After this time they are searched again in any case. Kafka: group.consumer.regex.refresh.interval.ms, an internal setting */
+/**
+ * The time after which a group's expressions are resolved again even if no topic was created.
+ *
+ * Kafka: group.consumer.regex.refresh.interval.ms, an internal setting
+ */
 const REFRESH_INTERVAL_MS = 600_000
-/** What the expressions of a group match is written in one batch, and taken over in one step. */
+/**
+ * The limits for the number and total name length of the topics that all expressions of a group
+ * match. The result is written in one batch, and applied without a pause.
+ */
 const MAX_MATCHED = { topics: 20_000, chars: 1_000_000 }
-/** Of one expression, if a batch has room for them: they are one record. */
+/**
+ * The same limits for a single expression, whose topics form one record. The topic's batch size may
+ * lower them.
+ */
 const MAX_ALONE = { topics: 25_000, chars: 2_000_000 }
-/** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
+/**
+ * The limit for the total length of a group's expressions. They are copied to a worker thread
+ * without a pause, and no batch of a group has room for more.
+ */
 const MAX_PATTERN_CHARS = 8 * 1024 * 1024
 
 /**
- * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
- * expression assigns nothing, the next one does.
+ * Resolves the regular expressions (patterns) that members of consumer groups subscribe to, that
+ * is, finds the topics that they match. This runs in the background, so the first response to a new
+ * expression assigns nothing, and a later one does.
  *
  * Kafka: coordinator/group/GroupMetadataManager.java (…RegularExpression… methods)
  */
@@ -37,11 +55,11 @@ export class PatternResolver {
   readonly #matcher: TopicPatterns
   readonly #maxProtocolBytes: number
   readonly #onFailure: (error: unknown) => void
-  /** Groups whose expressions are being searched for. */
+  /** The ids of the groups whose expressions are being resolved. */
   readonly #resolving = new Set<string>()
   #listed: { readonly revision: object; readonly names: readonly string[] } | undefined
   #seenCreation: object | undefined
-  /** The metadata's offset when topics were last created. */
+  /** The offset of the metadata log at which a topic creation was last noticed. */
   #newTopicsAt = 0n
 
   constructor(options: {
@@ -50,7 +68,7 @@ export class PatternResolver {
     readonly image: () => MetadataImage
     readonly metadataOffset: () => bigint
     readonly matcher: TopicPatterns
-    /** Of all groups together. */
+    /** The limit for the total size of the subscriptions and assignments of all groups. */
     readonly maxProtocolBytes: number
     readonly onFailure: (error: unknown) => void
   }) {
@@ -63,23 +81,27 @@ export class PatternResolver {
     this.#onFailure = options.onFailure
   }
 
-  /** Nobody in the group has this expression yet, so it must be checked. */
+  /**
+   * Whether no member of the group subscribes to this expression yet, so that it must be validated.
+   */
   isNew(groupId: string, pattern: string | null): boolean {
     if (pattern === null || pattern === '') return false
     const group = this.#table.find(groupId)
     return group?.type !== 'consumer' || group.subscribersOf(pattern) === 0
   }
 
-  /** Why an expression is not valid; undefined if it is. */
+  /** Resolves to the reason why an expression is invalid, or to undefined if it is valid. */
   fault(pattern: string): Promise<string | undefined> {
     return this.#matcher.check(pattern)
   }
 
   /**
-   * Takes a member's change of its expression into the records.
-   * @param fault why the new one is not valid
-   * @returns whether the topics of the new one are known, so that new targets can be computed
-   * @throws GroupRefusal
+   * Handles a change of a member's expression. If no other member uses the old one, its tombstone
+   * is added to `records`.
+   * @param fault the reason why the new expression is invalid, if it is
+   * @returns whether the member has changed to an expression that is already resolved, so that a
+   * new target assignment can be computed
+   * @throws GroupRefusal if the new expression is invalid
    */
   change(
     group: ConsumerGroup,
@@ -104,7 +126,10 @@ export class PatternResolver {
     return false
   }
 
-  /** Whether topics are to be searched, now that a member has this subscription. Ask before it is written. */
+  /**
+   * Whether the group's expressions need to be resolved once a member has changed from `before` to
+   * `updated`. Call this before the change is written.
+   */
   isStale(group: ConsumerGroup, before: ConsumerMember, updated: ConsumerMember): boolean {
     const [old, pattern] = [patternOf(before), patternOf(updated)]
     if (pattern === undefined && group.patterns.size === 0) return false
@@ -138,8 +163,9 @@ export class PatternResolver {
   }
 
   /**
-   * Searches the topics for all expressions of a group, and writes what has changed.
-   * @param maySee whether the member that is the reason for it may know of a topic
+   * Starts resolving all expressions of a group in the background, and writes the result when it is
+   * ready.
+   * @param maySee whether the member whose heartbeat caused this is authorized to describe a topic
    */
   resolve(groupId: string, maySee: (topic: string) => boolean = () => true): void {
     const group = this.#table.find(groupId)
@@ -173,7 +199,8 @@ export class PatternResolver {
         function* takeAnswers(from: ConsumerGroup): Steps<void> {
           for (const [i, pattern] of patterns.entries()) {
             const answer = answers[i]
-            // One that took too long this time, or matched too much, matches what it did.
+            // An expression that took too long or matched too many topics keeps its previous
+            // topics.
             const topics =
               answer !== undefined && 'topics' in answer
                 ? yield* filterInSteps(answer.topics, maySee)
@@ -195,7 +222,10 @@ export class PatternResolver {
       })
   }
 
-  /** Whether there is room for what the expressions match now. If not, stderr says so. */
+  /**
+   * Whether the newly matched topics fit the broker's limit on bytes. If not, the operator is
+   * warned.
+   */
   #hasRoom(group: ConsumerGroup, resolved: ReadonlyMap<string, ResolvedPattern>): boolean {
     let addedBytes = 0
     for (const [pattern, { topics }] of resolved) {
@@ -210,18 +240,20 @@ export class PatternResolver {
   }
 
   /**
-   * Plans in steps and writes in the last one. The group must not change before that. The next heartbeat notices topics that do.
+   * Writes the resolved expressions, and raises the group epoch if the topics have changed. The
+   * records are built in steps and written in the last one, and the group must not change before
+   * that. If topics change meanwhile, the next heartbeat notices it.
    *
    * Kafka: handleRegularExpressionsResult
    */
   *#write(groupId: string, found: ReadonlyMap<string, ResolvedPattern>): Steps<void> {
-    // Its partition may be read anew since the search began.
+    // The group's partition may have been unloaded since the resolution began.
     if (this.#table.refusal(groupId) !== undefined) return
     const group = this.#table.find(groupId)
     if (group?.type !== 'consumer') return
     const resolved = new Map([...found].filter(([pattern]) => group.subscribersOf(pattern) > 0))
     if (!this.#hasRoom(group, resolved)) {
-      // Each expression matches what it did until the next search.
+      // Each expression keeps its previous topics until the next resolution.
       for (const [pattern, each] of resolved) {
         resolved.set(pattern, { ...each, topics: matchedBy(group, pattern) })
       }
@@ -241,19 +273,20 @@ export class PatternResolver {
     if (isChanged) records.push(epochRecord(groupId, group.epoch + 1, hash))
     const batch = yield* this.#table.encode(groupId, records)
     yield
-    // Other groups may have taken the room meanwhile; a later heartbeat searches again then.
+    // Other groups may have used up the room during the pauses. A later heartbeat then resolves
+    // again.
     if (!this.#hasRoom(group, resolved)) return
     this.#table.write(groupId, records, batch)
     group.comparedRevision = undefined
   }
 }
 
-/** The topics that an expression has matched so far. */
+/** Returns the topics that an expression matched at its last resolution. */
 function matchedBy(group: ConsumerGroup, pattern: string): readonly string[] {
   return group.patterns.get(pattern)?.topics ?? []
 }
 
-/** All expressions of a group. */
+/** Returns the distinct expressions that a group's members subscribe to. */
 function subscribedPatterns({ members }: ConsumerGroup): ReadonlySet<string> {
   return new Set(members.values().flatMap((member) => patternOf(member) ?? []))
 }

@@ -1,40 +1,57 @@
 /**
- * The thread of `topic-patterns.ts`. `re2js` has RE2's syntax and needs time proportional to text and expression, which can still
- * be minutes if the expression counts to a thousand a few hundred times.
+ * The worker thread in which server/groups/consumer/topic-patterns.ts matches consumers' regular
+ * expressions against topic names. `re2js` has RE2's syntax, and needs time proportional to the
+ * sizes of the text and the expression. That can still be minutes if an expression has a few
+ * hundred repetitions such as `{1000}`.
  */
 import { parentPort } from 'node:worker_threads'
 import { RE2JS, RE2JSSyntaxException } from 're2js'
 import { messageOf } from '../../../base/platform/system-errors.ts'
 
-/** Whether expressions are valid, and which of the topics each matches as a whole. */
+/**
+ * A request to validate expressions, and to find the topics whose whole name each of them matches.
+ */
 export interface Question {
-  /** Null for one that is too large. */
+  /** The expressions. Null stands for one that is too large to compile. */
   readonly patterns: readonly (string | null)[]
   readonly topics: readonly string[]
   readonly most: MostMatched
 }
 
-/** Of all expressions together. */
+/**
+ * The limits for the number and the total name length of the topics that all expressions match
+ * together.
+ */
 export interface MostMatched {
   readonly topics: number
   readonly chars: number
-  /** Of each by itself: the only limit of the first that matches anything. */
+  /**
+   * The limits for each expression by itself. The first expression that matches any topic is
+   * subject only to these.
+   */
   readonly alone?: { readonly topics: number; readonly chars: number }
 }
 
-/** The topics of a question come in several messages. The last one has the rest of it. */
+/**
+ * A message to the worker. The topics of a request arrive in several messages, of which the last
+ * also carries the patterns and limits.
+ */
 interface Message {
   readonly someTopics: readonly string[]
   readonly patterns?: Question['patterns']
   readonly most: MostMatched
 }
 
-/** A fault, the indexes of the topics, or null if they are too many. */
+/**
+ * The result for one expression: the reason why it is invalid, the indexes of the topics that it
+ * matches, or null if those exceed the limits.
+ */
 export type ThreadAnswer = string | readonly number[] | null
 
 /**
- * An alternative that never matches. For an expression that begins with `^`, `re2js` copies a class of characters for each
- * repetition, outside the heap: 5 MB for `\pL{1000}`.
+ * A prefix that adds an alternative which never matches, so that the expression does not begin with
+ * `^`. For one that does, `re2js` copies a character class for each repetition, outside the heap: 5
+ * MB for `\pL{1000}`.
  */
 const NOTHING_OR = String.raw`\b\B|`
 

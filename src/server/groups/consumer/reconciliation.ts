@@ -6,28 +6,29 @@ import { GroupRefusal } from './refusal.ts'
 import { inJavaOrder, prepareJavaOrder } from './records.ts'
 
 const PARTITIONS_PER_STEP = 10_000
-/** A topic counts like so many partitions. */
+/** The number of partitions that take as long to process as one topic. */
 const TOPIC_WORK = 50
 
-/** Where a member should get to, and what it can get now. */
+/** The target assignment of a member, and the facts that decide how close it can get at present. */
 export interface Goal {
   readonly target: Assignment
   /** The epoch that the target belongs to. */
   readonly epoch: number
-  /** Some member has the partition, or is giving it back. */
+  /** Whether any member owns the partition or is still revoking it. */
   readonly isHeld: (topicId: string, partition: number) => boolean
-  /** What the member says that it has; null if it did not say. */
+  /** The partitions that the member reports as its own, or null if its heartbeat omits them. */
   readonly owned:
     | readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
     | null
 }
 
 /**
- * Takes a member one step nearer to its target: first it gives back what is no longer its own, then it gets what nobody else
- * holds. No partition is ever with two members, and no member waits for a group to come to a stop.
+ * Moves a member of a consumer group towards its target assignment. The member first revokes the
+ * partitions that are not in its target, and then gets those that no other member owns. No
+ * partition ever has two owners, and the group never has to stop as a whole.
  *
  * Kafka: modern/consumer/CurrentAssignmentBuilder.java
- * @returns the same object if nothing changes
+ * @returns the member's next state, which is the same object if nothing changes
  */
 export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMember> {
   if (isReconciled(member, goal.epoch)) return member
@@ -50,6 +51,10 @@ export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMe
   }
 }
 
+/**
+ * Computes the member's next assignment. `epoch` is its epoch if it must revoke partitions first,
+ * and otherwise it moves to the target's epoch.
+ */
 function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<ConsumerMember> {
   yield
   const kept: [string, number[]][] = []
@@ -107,7 +112,10 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
   }
 }
 
-/** Who does not say what it has may have anything. */
+/**
+ * Whether the member owns a partition of `assignment`. A member that does not report its partitions
+ * is assumed to.
+ */
 function ownsAnyOf(assignment: Assignment, owned: Goal['owned']): boolean {
   if (owned === null) return true
   const has = lookupIn(assignment)

@@ -10,7 +10,9 @@ import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerMember } from './member.ts'
 
 /**
- * The records of consumer groups, as Kafka 4.1 writes them.
+ * Builds the records of consumer groups in `__consumer_offsets`, as Kafka 4.1 writes them. Topics
+ * and partitions are listed in "Java order", the iteration order of the hash maps and sets in which
+ * Kafka keeps them.
  *
  * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
  */
@@ -20,10 +22,13 @@ interface TopicPartitions {
   readonly partitions: readonly number[]
 }
 
-/** By the lists in records that were made here: the step that writes them has less to do. */
+/**
+ * The ordered assignment for each list in a record that was built here. It saves work when the
+ * record is replayed after its write, which cannot pause.
+ */
 const assignments = new WeakMap<readonly TopicPartitions[], Assignment>()
 
-/** @param ordered what {@link assignmentIn} finds in them */
+/** Caches `ordered` as the result of {@link assignmentIn} for `topics`, and returns `topics`. */
 function remembered<Topics extends readonly TopicPartitions[]>(
   topics: Topics,
   ordered: Assignment,
@@ -49,7 +54,10 @@ export function inJavaOrder(assignment: Assignment): Assignment {
   return ordered
 }
 
-/** Does in steps what takes {@link inJavaOrder} long: one member may have all partitions of a cluster. */
+/**
+ * Orders the long partition lists of an assignment in separate steps and caches the results, so
+ * that {@link inJavaOrder} is fast afterwards. One member may have all partitions of a cluster.
+ */
 export function* prepareJavaOrder(assignment: Assignment): Steps<void> {
   for (const partitions of assignment.values()) {
     if (partitions.length < MANY_PARTITIONS) continue
@@ -59,7 +67,7 @@ export function* prepareJavaOrder(assignment: Assignment): Steps<void> {
 }
 
 const MANY_PARTITIONS = 500
-/** Of long lists. */
+/** A cache of the Java order of long partition lists. */
 const orders = new WeakMap<readonly number[], readonly number[]>()
 
 function partitionsInJavaOrder(all: readonly number[]): readonly number[] {
@@ -109,15 +117,15 @@ export function targetEpochRecord(groupId: string, assignmentEpoch: number): Gro
   return {
     type: 'ConsumerGroupTargetAssignmentMetadata',
     key: { groupId },
-    // Only newer versions of Kafka write a time, in a field that others pass over.
+    // Only newer versions of Kafka write a timestamp, in a field that older ones ignore.
     value: { assignmentEpoch, assignmentTimestamp: 0n },
   }
 }
 
-/** How far a member is. */
+/** Builds the record of a member's epoch, state and current assignment. */
 export function progressRecord(groupId: string, member: ConsumerMember): GroupRecord {
   const { memberId, epoch, previousEpoch, state, assigned, revoking } = member
-  // Only newer versions of Kafka write epochs of partitions, in a field that others pass over.
+  // Only newer versions of Kafka write the epochs of partitions, in a field that older ones ignore.
   const partitionsOf = (
     assignment: Assignment,
   ): (TopicPartitions & { readonly assignmentEpochs: readonly number[] })[] =>
@@ -142,9 +150,9 @@ export function progressRecord(groupId: string, member: ConsumerMember): GroupRe
 /** The topics that a regular expression matches. */
 export interface ResolvedPattern {
   readonly topics: readonly string[]
-  /** Offset of the metadata that was searched. */
+  /** The offset of the metadata log at which the expression was resolved. */
   readonly version: bigint
-  /** When it was searched. */
+  /** The time at which the expression was resolved, in epoch milliseconds. */
   readonly timestamp: bigint
 }
 
@@ -168,7 +176,10 @@ export function patternTombstone(groupId: string, regularExpression: string): Gr
   }
 }
 
-/** Takes a member away; Kafka stops to load a log that has these in another order. */
+/**
+ * Returns the tombstones that delete a member. Kafka fails to load a log that has them in another
+ * order.
+ */
 export function memberTombstones(groupId: string, memberId: string): GroupRecord[] {
   const key = { groupId, memberId }
   return [
@@ -178,12 +189,15 @@ export function memberTombstones(groupId: string, memberId: string): GroupRecord
   ]
 }
 
-/** What older versions of Kafka wrote of the subscribed topics. */
+/**
+ * Returns the tombstone of the record in which older versions of Kafka stored the metadata of the
+ * subscribed topics.
+ */
 export function partitionMetadataTombstone(groupId: string): GroupRecord {
   return { type: 'ConsumerGroupPartitionMetadata', key: { groupId }, value: null }
 }
 
-/** Takes a whole group away. */
+/** Returns the tombstones that delete a whole group, without its offsets. */
 export function consumerGroupTombstones(
   groupId: string,
   memberIds: readonly string[],

@@ -1,16 +1,20 @@
 import type { ErrorName } from '../../../base/error-codes.ts'
 
-/** It may repeat any name of the request, and an answer holds 32,767 bytes of it. */
+/**
+ * The length at which a message is cut. It may quote any name from the request, and a response
+ * holds at most 32,767 bytes of it.
+ */
 const MAX_MESSAGE_LENGTH = 10_000
 
 /**
- * A request that a group refuses, thrown from where that is found out to where the request is answered. Nothing has
- * changed then: a group changes when its records are written, which is the last step.
+ * The error with which a group refuses a request. It is thrown where the fault is found, and caught
+ * where the response is built. The group is then unchanged, because it changes only when its
+ * records are written, which is the last step.
  */
 export class GroupRefusal extends Error {
   readonly code: ErrorName
 
-  /** @param message Kafka's own, because clients print it */
+  /** @param message the text that Kafka uses for this error, because clients print it */
   constructor(code: ErrorName, message: string) {
     super(message.slice(0, MAX_MESSAGE_LENGTH))
     this.name = 'GroupRefusal'
@@ -18,12 +22,15 @@ export class GroupRefusal extends Error {
   }
 }
 
-/** Gives up a plan that changes of its group have disturbed again and again. Without pauses it could take seconds; the client asks again. */
+/**
+ * Abandons work that has been restarted repeatedly because its group kept changing. Running it
+ * without pauses could block the broker for seconds, so the client is told to retry.
+ */
 export function refuseChangingGroup(): never {
   throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
 }
 
-/** What an operation answers. @param refused makes the answer to a refused one */
+/** Returns the result of `run`, or that of `refused` if `run` throws a {@link GroupRefusal}. */
 export function unlessRefused<Answer>(
   run: () => Answer,
   refused: (error: ErrorName) => Answer,

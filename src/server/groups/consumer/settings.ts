@@ -2,7 +2,11 @@ import type { BrokerConfig } from '../../config/broker-config.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { ConsumerGroupSettings } from './membership.ts'
 
-/** Kafka: coordinator/group/ConsumerGroupMigrationPolicy.java */
+/**
+ * The conversions that each value of `group.consumer.migration.policy` allows.
+ *
+ * Kafka: coordinator/group/ConsumerGroupMigrationPolicy.java
+ */
 const POLICIES: Readonly<Record<string, readonly ('upgrade' | 'downgrade')[]>> = {
   bidirectional: ['upgrade', 'downgrade'],
   upgrade: ['upgrade'],
@@ -10,12 +14,15 @@ const POLICIES: Readonly<Record<string, readonly ('upgrade' | 'downgrade')[]>> =
   disabled: [],
 }
 
-/** The broker's settings, and before them the group's own. */
+/**
+ * Returns the settings of consumer groups. A group's own config takes precedence over the broker's.
+ */
 export function consumerGroupSettings(
   config: BrokerConfig,
   image: () => MetadataImage,
 ): ConsumerGroupSettings {
-  // Blanks can make a value long, and all members of a group that is loaded ask for it in one step.
+  // The last parsed value is cached. Whitespace can make a value long, and it is read for every
+  // member of a loaded group without a pause.
   let last = { value: '', number: 0 }
   const own = (groupId: string, name: string): number | undefined => {
     const value = image().groupConfigs.get(groupId)?.get(name)
@@ -42,7 +49,10 @@ export function consumerGroupSettings(
 
 const GROUP_VERSION_FEATURE = 'group.version'
 
-/** Whether groups may use the consumer protocol: the feature is on, and the broker's settings name it. */
+/**
+ * Whether groups may use the consumer protocol, which needs both the `group.version` feature and
+ * `consumer` in `group.coordinator.rebalance.protocols`.
+ */
 export function allowsConsumerProtocol(config: BrokerConfig, { features }: MetadataImage): boolean {
   return (
     (features.get(GROUP_VERSION_FEATURE) ?? 0) > 0 &&

@@ -5,25 +5,38 @@ type Names = readonly string[]
 
 const hashes = new WeakMap<Names, number>()
 
-/** Members that name the same topics have one list. That does not depend on the order of their records, which compaction changes. */
+/**
+ * Interns the lists of topic names in a consumer group, so that members with the same subscription
+ * share one array. The sharing does not depend on the order of the members' records, which
+ * compaction changes.
+ */
 export class SharedLists {
-  /** By hash. A second list with that hash is not shared. */
+  /**
+   * The shared lists and the number of members that use each, by hash. A second list with the same
+   * hash is not shared. The map is undefined while it would be empty.
+   */
   #held: Map<number, { readonly names: Names; holders: number }> | undefined
 
-  /** The equal list that a member has. */
+  /** Returns the shared list that equals `names`, or undefined if no member has one. */
   find(names: Names): Names | undefined {
     const known = this.#held?.get(hashOf(names))?.names
     const isSame = known?.length === names.length && known.every((name, i) => name === names[i])
     return isSame ? known : undefined
   }
 
-  /** Whether there may be one more list after a member has changed its own. */
+  /**
+   * Whether the group may keep one more list after a member changes from `before` to `after`,
+   * because other members still use `before`.
+   */
   growsWith(before: Names, after: Names): boolean {
     if (before === after || after.length === 0) return false
     return (this.#held?.get(hashOf(before))?.holders ?? 0) > 1 && !isSameSet(before, after)
   }
 
-  /** @param by 1 for who takes the list, −1 for who gives it up */
+  /**
+   * Updates the number of members that use a list.
+   * @param by 1 if a member starts using the list, −1 if it stops
+   */
   count(names: Names, by: 1 | -1): void {
     if (names.length === 0) return
     const hash = hashOf(names)

@@ -1,33 +1,43 @@
 import { secretHash } from '../../../base/collections/safe-key.ts'
 
 const PARTS = 64
-/** A second copy of such a name costs little more than an object, and a million objects keep the collector busy. */
+/**
+ * The length up to which the string of a name is not shared among members. A copy of such a name
+ * costs little more than the object needed to share it, and a million objects keep the garbage
+ * collector busy.
+ */
 const SHORT_NAME_LENGTH = 64
 
-/** That of a longer name comes with the string of its key. */
+/**
+ * The number of a topic's subscribers. For a long name it is stored with the key's string, which
+ * members can then share.
+ */
 type Count = number | { readonly name: string; readonly count: number }
 
 /**
- * How many members subscribe to each topic by its name. Members may name a million topics: one `Map` of so many takes 50 ms to grow, so there are
- * many, by the names' hashes.
+ * The number of members of a consumer group that subscribe to each topic by name. Members may name
+ * a million topics, and a `Map` of that size blocks for 50 ms when it grows. The names are
+ * therefore spread over many maps by their hashes.
  */
 export class SubscriberCounts {
   readonly #parts: (Map<string, Count> | undefined)[] = []
   #size = 0
 
-  /** The number of names. */
+  /** The number of distinct topic names. */
   get size(): number {
     return this.#size
   }
 
-  /** 0 for a name that nobody subscribes to. */
+  /** Returns the number of a topic's subscribers, which is 0 for an unknown name. */
   get(name: string): number {
     return numberOf(this.#parts[partOf(name)]?.get(name))
   }
 
   /**
-   * @param names its long names are replaced by the equal keys, which would otherwise stay beside them
-   * @param by 1 for who comes, −1 for who leaves
+   * Counts a member's subscription in or out.
+   * @param names the member's topics. This array is modified: each long name is replaced by the
+   * equal string that is already stored, so that only one copy stays in memory.
+   * @param by 1 to add the subscription, −1 to remove it
    */
   add(names: readonly string[], by: 1 | -1): void {
     const shared = names as string[]
@@ -54,7 +64,11 @@ function numberOf(count: Count = 0): number {
   return typeof count === 'number' ? count : count.count
 }
 
-/** The last part gets twice as many as the first. Equal parts would all grow at the same moment. */
+/**
+ * Returns the index of the map for a name. The distribution is uneven on purpose, with twice as
+ * many names in the last map as in the first, because maps of equal size would all grow at the same
+ * moment.
+ */
 function partOf(name: string): number {
   return Math.floor(PARTS * Math.log2(1 + (secretHash(name) >>> 0) / 2 ** 32))
 }

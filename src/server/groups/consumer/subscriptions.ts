@@ -1,21 +1,31 @@
+/**
+ * Computes which topics a consumer group subscribes to, and their metadata hash, for a change of
+ * its members that has not been written yet.
+ */
 import type { MetadataImage, TopicImage } from '../../../internal-topics/metadata/image.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'
 
-/** The members of a group as they will be. */
+/** A view of a group's members and subscriptions as they will be after a change. */
 export interface Membership {
   readonly members: readonly ConsumerMember[]
   /** How many members subscribe to a topic by its name. */
   readonly subscribersOf: (topicName: string) => number
-  /** All topics that members subscribe to by name, and maybe more. */
+  /**
+   * Collections whose keys include all topics that members subscribe to by name. They may also
+   * contain names without subscribers.
+   */
   readonly topicNames: readonly { readonly size: number; readonly keys: () => Iterable<string> }[]
   /** The topics that a regular expression is known to match. */
   readonly topicsOf: (pattern: string) => readonly string[]
 }
 
-/** @param change members to take away, and one to put in or to replace */
+/**
+ * Returns the view of a group after a change, without modifying the group.
+ * @param change the ids of the members to remove, and a member to add or replace
+ */
 export function membershipWith(
   group: ConsumerGroup,
   change: { readonly gone?: ReadonlySet<string>; readonly updated?: ConsumerMember },
@@ -27,7 +37,10 @@ export function membershipWith(
   const others = all.filter((member) => !isLeaving(member))
   const leaving = all.filter(isLeaving).map(({ topicNames }) => topicNames)
   const coming = updated === undefined ? [] : [updated.topicNames]
-  /** To add to the group's own counts: members may have thousands of names each. */
+  /**
+   * The changes to the group's own subscriber counts. Counting afresh would be slow, because each
+   * member may have thousands of names.
+   */
   const difference = new Map<string, number>()
   const count = (names: readonly string[], by: number): void => {
     for (const name of names) difference.set(name, (difference.get(name) ?? 0) + by)
@@ -44,7 +57,10 @@ export function membershipWith(
   }
 }
 
-/** The topics that exist and that somebody subscribes to, by name or by a resolved regular expression. */
+/**
+ * Returns the existing topics that any member subscribes to, by name or by a resolved regular
+ * expression.
+ */
 export function* subscribedTopics(
   membership: Membership,
   { topics }: MetadataImage,
@@ -67,7 +83,11 @@ export function* subscribedTopics(
   return subscribed
 }
 
-/** Kafka: modern/ModernGroup.java, computeMetadataHash */
+/**
+ * Computes the hash of the subscribed topics' metadata, without a pause.
+ *
+ * Kafka: modern/ModernGroup.java, computeMetadataHash
+ */
 export function metadataHashOf(membership: Membership, image: MetadataImage): bigint {
   return runToCompletion(metadataHashInSteps(membership, image))
 }
@@ -81,7 +101,8 @@ export function* metadataHashInSteps(membership: Membership, image: MetadataImag
 }
 
 /**
- * All members subscribe to the same topics: all by name, or all by one regular expression and nothing else.
+ * Whether all members subscribe to the same topics, either all by name, or all by the same regular
+ * expression and nothing else.
  *
  * Kafka: modern/consumer/ConsumerGroup.java, subscriptionType
  */

@@ -19,7 +19,10 @@ import { GroupRefusal } from './refusal.ts'
 import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
 
 const NAMES_PER_STEP = 1000
-/** Of members times their topics, unless all have the same: each takes 20 bytes while targets are computed. */
+/**
+ * The limit for the sum of the members' topic counts in a group whose members have different
+ * subscriptions. Each pair of a member and a topic takes 20 bytes while the assignment is computed.
+ */
 const MAX_MIXED_SUBSCRIPTIONS = 10_000_000
 
 /** The assignors that a broker has, by name. */
@@ -29,7 +32,10 @@ export const SERVER_ASSIGNORS: Readonly<Record<string, (group: SubscribedGroup) 
     range: assignRangesInSteps,
   }
 
-/** The assignor that most members prefer. @param fallback if none prefers any */
+/**
+ * Returns the name of the assignor that most members prefer, or `fallback` if none has a
+ * preference.
+ */
 export function preferredAssignor(members: readonly ConsumerMember[], fallback: string): string {
   const votes = new Map<string, number>()
   for (const { serverAssignor } of members) {
@@ -42,18 +48,21 @@ export function preferredAssignor(members: readonly ConsumerMember[], fallback: 
   )
 }
 
-/** New targets, and the records that make them so. */
+/** A new target assignment, with the records that store the changes. */
 export interface NewTargets {
   readonly records: readonly GroupRecord[]
   readonly targetOf: (memberId: string) => Assignment
 }
 
 /**
- * Computes who should read what.
+ * Runs the group's assignor to compute a new target assignment: the partitions that each member is
+ * to have.
  *
  * Kafka: modern/TargetAssignmentBuilder.java
- * @param options.replaced the id under which the joining static member was known: it takes over its target
- * @throws GroupRefusal beyond {@link MAX_MIXED_SUBSCRIPTIONS}
+ * @param options.updated the member whose request causes this, with that request applied
+ * @param options.replaced the previous member id of a returning static member, whose target it
+ * inherits
+ * @throws GroupRefusal if the group exceeds {@link MAX_MIXED_SUBSCRIPTIONS}
  */
 export function* computeTargets(
   group: ConsumerGroup,
@@ -126,13 +135,19 @@ export function* computeTargets(
   return { records: [...records, targetEpochRecord(group.groupId, epoch)], targetOf }
 }
 
-/** By a list of names, which members share: the ids, and the revision of the topics among which they were found. */
+/**
+ * A cache of the topic ids for a list of names, which members share. An entry is valid for one
+ * `topicsRevision` of the metadata.
+ */
 const idsOfNames = new WeakMap<
   readonly string[],
   { readonly revision: object; readonly ids: readonly string[] }
 >()
 
-/** The ids of the topics that a member subscribes to and that exist, the larger of both sets first. */
+/**
+ * Returns the ids of the existing topics that a member subscribes to by name or by its regular
+ * expression. The larger of those two sets comes first.
+ */
 function topicIdsOf(
   { topicNames }: ConsumerMember,
   matched: readonly string[],
@@ -148,7 +163,7 @@ function topicIdsOf(
   return ids
 }
 
-/** @param names without duplicates */
+/** Returns the ids of the named topics that exist. The names must have no duplicates. */
 function idsIn(topics: MetadataImage['topics'], names: Iterable<string>): string[] {
   const ids: string[] = []
   for (const name of names) {

@@ -1,14 +1,17 @@
 import { RestartableTimer, type Clock } from '../../scheduling/clock.ts'
 
-/** The time limits of one member; who exceeds one is taken out of the group. */
+/**
+ * The timeouts of one member of a consumer group. A member that exceeds any of them is removed from
+ * the group.
+ */
 export class MemberTimers {
-  /** Since it was last heard of. */
+  /** The session timeout, which each heartbeat restarts. */
   readonly session: RestartableTimer
-  /** To give partitions back. */
+  /** The time in which the member must revoke its partitions. */
   readonly revocation: RestartableTimer
-  /** For a member of the classic protocol: to join again after it was asked to. */
+  /** The time in which a member of the classic protocol must join again after it was told to. */
   readonly join: RestartableTimer
-  /** For a member of the classic protocol: to ask for its assignment after it has joined. */
+  /** The time in which a member of the classic protocol must send SyncGroup after it has joined. */
   readonly sync: RestartableTimer
 
   constructor(clock: Clock) {

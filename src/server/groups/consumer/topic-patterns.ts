@@ -8,45 +8,73 @@ import type { MostMatched, Question, ThreadAnswer } from './pattern-worker.ts'
 import { GroupRefusal } from './refusal.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
-/** The fault of an expression that would exceed {@link MostMatched}. */
+/** The fault of an expression whose matches would exceed the {@link MatchLimits}. */
 export const TOO_MANY_MATCHES = 'it matches too many topics'
 
-/** For each expression why it is not valid, or what it matches. */
+/**
+ * The result for one expression: the reason why it cannot be used, or the topics that it matches.
+ */
 export type PatternAnswer = { readonly fault: string } | { readonly topics: readonly string[] }
 
-/** Of one message to the thread, which copies them. */
+/**
+ * The number of topic names in one message to a worker thread. Posting a message copies them, which
+ * blocks the event loop.
+ */
 const TOPICS_AT_ONCE = 2000
-/** No expression in earnest needs a hundredth of it, even on a busy machine. */
+/**
+ * The time limit for one request to a thread. No realistic expression needs a hundredth of it, even
+ * on a busy machine.
+ */
 const LIMIT_MS = 5000
-/** Most need less than a hundredth of it. What takes longer goes on in another thread, where nobody in earnest waits. */
+/**
+ * The time limit for the first attempt. Most expressions need less than a hundredth of it. A
+ * request that takes longer is repeated in the slow thread, where it delays no ordinary request.
+ */
 const QUICK_MS = 100
-/** Added for each topic. A usual expression needs a third of it. */
+/**
+ * The time that is added to `QUICK_MS` for each topic. A typical expression needs a third of it.
+ */
 const QUICK_MS_PER_TOPIC = 0.005
-/** Of a group's new expression. They are keys of maps; see `long-names.ts`. */
+/**
+ * The maximum length of a new expression. Expressions are keys of maps, and longer keys are slow:
+ * see server/long-names.ts.
+ */
 const MAX_LENGTH = 16_000
-/** More are refused: each may take its whole time. */
+/**
+ * The capacity of the queues of the two fast threads. Further requests are refused, because each
+ * may use its whole time limit.
+ */
 const MAX_WAITING = 20
+/** The capacity of the slow thread's queue. */
 const MAX_SLOW = 5
-/** Without counted repetitions and without Unicode, an expression so short is compiled in no time. */
+/**
+ * Matches a plain expression: short, printable ASCII, and without counted repetitions or Unicode
+ * classes. Such an expression compiles almost instantly.
+ */
 const PLAIN = /^(?![^]*(?:\{|\\[pP]))[ -~]{0,256}$/
 
 /**
- * Regular expressions with the meaning that Kafka gives them (RE2), in threads of their own: however long one takes, the
- * broker answers others meanwhile. A thread starts with the first expression, and is ended if one exceeds its time.
+ * Validates consumers' regular expressions and matches them against topic names, with the RE2
+ * semantics that Kafka uses. The work runs in worker threads, so the broker keeps serving however
+ * long an expression takes. A thread starts when it is first needed, and is terminated if a request
+ * exceeds its time limit.
  */
 export class TopicPatterns {
   readonly #limitMs: number
-  /** Costly expressions do not keep those that people write from being checked. */
+  /**
+   * Plain expressions have a thread of their own, so that costly ones cannot delay them. All others
+   * go to `#quick`. A request that fails in either thread is repeated in `#slow`.
+   */
   readonly #plain = new PatternThread(MAX_WAITING)
   readonly #quick = new PatternThread(MAX_WAITING)
   readonly #slow = new PatternThread(MAX_SLOW)
 
-  /** @param limitMs time for one question */
+  /** @param limitMs the time limit for one request to a thread */
   constructor(limitMs = LIMIT_MS) {
     this.#limitMs = limitMs
   }
 
-  /** Why the expression is not valid; undefined if it is. */
+  /** Resolves to the reason why the expression is invalid, or to undefined if it is valid. */
   async check(pattern: string): Promise<string | undefined> {
     if (pattern.length > MAX_LENGTH) return 'it is too long'
     const [answer] = await this.match([pattern], [])
@@ -54,8 +82,9 @@ export class TopicPatterns {
   }
 
   /**
-   * Which topics each expression matches. Questions are answered one after the other.
-   * @throws GroupRefusal if too many wait or no thread starts, which says nothing about the expressions: clients ask again
+   * Finds the topics that each expression matches. Each thread handles one request at a time.
+   * @throws GroupRefusal if too many requests are waiting or no thread can be started. That says
+   * nothing about the expressions, so the client retries.
    */
   async match(
     patterns: readonly string[],
@@ -66,7 +95,8 @@ export class TopicPatterns {
     const question = { patterns: sized instanceof Promise ? await sized : sized, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
-    // Plain checks take no place: a connection waits for one at a time.
+    // The validation of a plain expression does not count against the queue's capacity, because a
+    // connection waits for only one at a time.
     const needsPlace = !isPlain || topics.length > 0
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS + topics.length * QUICK_MS_PER_TOPIC }
     const answer = await thread.ask(question, limits, needsPlace)
@@ -75,7 +105,7 @@ export class TopicPatterns {
     return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
   }
 
-  /** Ends the threads; a later question starts others. */
+  /** Terminates the threads. A later request starts new ones. */
   close(): void {
     this.#plain.close()
     this.#quick.close()
@@ -83,7 +113,10 @@ export class TopicPatterns {
   }
 }
 
-/** A step for each: a group may have megabytes of them. */
+/**
+ * Replaces the expressions that are too large to compile by null. Each gets a step of its own,
+ * because a group may have megabytes of them.
+ */
 function* withoutTooLarge(
   patterns: readonly string[],
 ): Generator<void, Question['patterns'], void> {
@@ -107,12 +140,13 @@ function noThread(): GroupRefusal {
 }
 
 interface Limits {
+  /** The time limit for the request, including the time that the thread takes to start. */
   readonly limitMs: number
-  /** Without the time that the thread takes to start. */
+  /** A tighter time limit, which excludes the time that the thread takes to start. */
   readonly workMs?: number
 }
 
-/** Answers questions one after the other. */
+/** A worker thread with a queue, which handles one request at a time. */
 class PatternThread {
   #worker: Worker | undefined
   #isReady = false
@@ -122,7 +156,10 @@ class PatternThread {
     this.#queue = new PatternQueue(places)
   }
 
-  /** @returns why there is no answer, if it is text */
+  /**
+   * Resolves to a result for each expression, or to a string with the reason if the thread timed
+   * out or exited.
+   */
   ask(question: Question, limits: Limits, needsPlace = true): Promise<PatternAnswer[] | string> {
     const chars = question.patterns.reduce((sum, pattern) => sum + (pattern?.length ?? Infinity), 0)
     return this.#queue.run({ chars, needsPlace }, () => this.#answer(question, limits))
@@ -141,7 +178,8 @@ class PatternThread {
         resolve(answer)
       }
       const onExit = (): void => {
-        // A thread that cannot start says nothing about the expressions.
+        // A thread that fails to start says nothing about the expressions, so the request is
+        // refused instead.
         if (this.#worker === worker && !this.#isReady) reject(noThread())
         end('it could not be checked')
       }
@@ -176,7 +214,7 @@ class PatternThread {
     const entry = workerEntry('pattern')
     try {
       const worker = new Worker(entry, { name: 'topic patterns' })
-      // An end is noticed by its exit.
+      // An error needs no handling here, because the `exit` event follows it.
       worker.on('error', () => undefined).unref()
       return worker
     } catch {
