@@ -14,13 +14,16 @@ export type CompatibilityLevel = (typeof COMPATIBILITY_LEVELS)[number]
 
 /** A Schema Registry that listens on the broker's host. */
 export interface SchemaRegistryOptions {
-  /** A free port unless given. */
+  /** The port to listen on; a free one by default. */
   readonly port?: number | undefined
-  /** The level until a client sets one; BACKWARD unless given. */
+  /** The compatibility level until a client sets one; BACKWARD by default. */
   readonly compatibility?: CompatibilityLevel | undefined
 }
 
-/** The registry's options with their defaults; undefined if it is off. Throws InvalidArgumentError. */
+/**
+ * Returns the registry's options with their defaults, or undefined if the registry is off.
+ * @throws InvalidArgumentError
+ */
 export function registryOptionsOf({
   schemaRegistry,
   sasl,
@@ -49,7 +52,10 @@ export function registryOptionsOf({
   return { port, compatibility }
 }
 
-/** The registry's share of the connections for which the process has descriptors. */
+/**
+ * Returns the registry's share of `all`, the number of connections for which the process has file
+ * descriptors.
+ */
 export function registryConnections(all: number): number {
   return Math.min(1024, Math.ceil(all / 4))
 }

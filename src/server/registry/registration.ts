@@ -1,3 +1,8 @@
+/**
+ * Registers a schema under a subject (`POST /subjects/SUBJECT/versions`), by the rules of
+ * Confluent's registry for ids, versions and the IMPORT mode. The candidate is the parsed schema of
+ * the request (server/registry/candidate.ts).
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
@@ -24,7 +29,10 @@ interface Wanted {
   readonly version: number | undefined
 }
 
-/** Returns the subject's live version that is this schema, and adds one if there is none. */
+/**
+ * Returns the subject's version that has this schema and is not deleted, and adds one if there is
+ * none.
+ */
 export async function register(
   store: Store,
   subject: string,
@@ -45,18 +53,19 @@ export async function register(
   }
   const parse = (): Promise<Candidate> =>
     candidateOf(store, subject, completed(store, subject, body), normalize)
-  // A producer whose schema is known waits for no write, and needs no mode that allows one.
+  // A known schema is returned without waiting for the write queue, and even in a read-only mode.
   const known = await findLive(await parse())
   if (known !== undefined) return known
   return store.write(async () => {
-    // The writes before this one may have changed what the schema refers to.
+    // The schema is parsed again, because earlier writes may have changed the versions that it
+    // refers to.
     const candidate = await parse()
     const result = await findLive(candidate)
     return result === undefined ? addVersion(store, candidate, wanted) : { result }
   })
 }
 
-/** A body with metadata and no schema means the schema of the latest version. */
+/** Fills in the schema of the subject's latest version if the body has metadata and no schema. */
 function completed({ state }: Store, subject: string, body: Setting): Setting {
   if (body['schema'] || body['metadata'] === undefined) return body
   const { schema, schemaType, references } = state.versionsOf(subject).at(-1) ?? {}
@@ -120,7 +129,8 @@ async function addVersion(
   const id = wanted.id ?? same?.id ?? (state.highestIds.get(context) ?? 0) + 1
   if (Math.max(id, version) > MAX_INT32)
     throw new RegistryError('notPermitted', `ids and versions end at ${MAX_INT32}`)
-  // Confluent's registry drops a version whose id it knows with another text.
+  // A known id keeps its stored text, because Confluent's registry drops a version whose id it
+  // knows with another text.
   const { schema, references } = same ?? candidate
   const result = {
     subject,
@@ -132,7 +142,7 @@ async function addVersion(
     schema,
     deleted: false,
   }
-  // As there, the new version takes the place of deleted ones with its id.
+  // As in Confluent's registry, the new version replaces softly deleted versions with its id.
   const replaced = versions.filter(
     (each) =>
       each.id === id &&
@@ -169,7 +179,10 @@ async function ensureCompatible(store: Store, candidate: Candidate): Promise<voi
     )
 }
 
-/** Clients send a number below `least` for none. */
+/**
+ * Reads a whole number from the body. Returns undefined if it is absent or below `least`, which
+ * clients send to mean none.
+ */
 function numberIn(body: Setting, name: string, least: number): number | undefined {
   const { [name]: value = -1 } = body
   if (typeof value !== 'number' || !Number.isInteger(value))

@@ -3,11 +3,14 @@ import { qualified, withoutContext } from '../../internal-topics/schemas/registe
 import { RegistryError } from './errors.ts'
 import { versionNumber } from './lookups.ts'
 
-/** The path, the query and the body of a request. */
+/** The path, the query and the body of an HTTP request to the schema registry. */
 export class RegistryRequest {
-  /** Without its null members. */
+  /** The JSON body, without its null members. */
   body: Setting = {}
-  /** The prefix of the context in a path that begins with `/contexts/NAME`. */
+  /**
+   * The subject prefix, such as `:.NAME:`, of the context in a path that begins with
+   * `/contexts/NAME`. Undefined for other paths.
+   */
   readonly context: string | undefined
   readonly #segments: string[]
   readonly #query: URLSearchParams
@@ -27,7 +30,10 @@ export class RegistryRequest {
     this.context = name && `:.${name.replace(/^:?\.?|:$/g, '')}:`
   }
 
-  /** @param pattern a path in which a word in capitals stands for any segment */
+  /**
+   * Whether the path matches a route.
+   * @param pattern the segments of a path, in which a word in capitals stands for any segment
+   */
   fits(pattern: readonly string[]): boolean {
     return (
       pattern.length === this.#segments.length &&
@@ -49,7 +55,10 @@ export class RegistryRequest {
     return this.#segment(2)
   }
 
-  /** A parameter that is a subject or the start of one, in the context of the path. */
+  /**
+   * Returns a query parameter that is a subject or the start of one, qualified with the context of
+   * the path.
+   */
   subjectIn(name: string): string | undefined {
     const subject = this.text(name)
     return subject === undefined ? this.context : this.#inContext(subject)
@@ -63,12 +72,14 @@ export class RegistryRequest {
     return this.#query.getAll(name)
   }
 
-  /** Python's client writes `True`. */
+  /**
+   * Whether a query parameter is `true`. Case is ignored, because Python's client writes `True`.
+   */
   flag(name: string): boolean {
     return this.text(name)?.toLowerCase() === 'true'
   }
 
-  /** The part of a list that `offset` and `limit` select. */
+  /** Returns the part of a list that the query parameters `offset` and `limit` select. */
   page<T>(list: readonly T[]): T[] {
     const [offset, limit] = [
       Math.max(0, Number(this.text('offset')) || 0),

@@ -1,4 +1,8 @@
-/** Confluent's REST API. A route returns what is sent as JSON, or a string that is sent as it is. */
+/**
+ * The routes of the schema registry, which follow Confluent's REST API. A route returns a value
+ * that is sent as JSON, or a string that is sent as it is. In a route's name, a word in capitals
+ * matches any segment, and a part in brackets is optional.
+ */
 import { InvalidInputError } from '../../base/errors.ts'
 import { metadataOf } from '../../internal-topics/schemas/metadata.ts'
 import { guidOf, type StoredSchema } from '../../internal-topics/schemas/records.ts'
@@ -39,7 +43,7 @@ import type { Store } from './store.ts'
 
 type Run = (store: Store, request: RegistryRequest) => unknown
 
-/** A prefix that begins with this one matches in every context. */
+/** A `subjectPrefix` that begins with this text matches subjects in every context. */
 const ANY_CONTEXT = ':*:'
 
 const READS: Readonly<Record<string, Run>> = {
@@ -158,7 +162,10 @@ const ROUTES = Object.entries({ ...READS, ...WRITES }).flatMap(([name, run]) =>
   }),
 )
 
-/** The route of a request, with the operation on `_schemas` that its user needs the right to. */
+/**
+ * Returns the route of a request, and the operation on `_schemas` for which its user must be
+ * authorized.
+ */
 export function routeOf(
   method: string,
   request: RegistryRequest,
@@ -204,7 +211,7 @@ function usesOfId(store: Store, request: RegistryRequest): StoredSchema[] {
   )
 }
 
-/** The versions of each subject that `subjectPrefix` selects. */
+/** Returns the versions of each subject that the query's `subjectPrefix` selects. */
 function listed(
   { state }: Store,
   request: RegistryRequest,
@@ -234,7 +241,10 @@ function versionBody(stored: StoredSchema): StoredSchema & { readonly guid: stri
   }
 }
 
-/** A version with its schema in the form that `format` asks for. */
+/**
+ * Returns the response body for a version, with its schema in the form that the query's `format`
+ * asks for.
+ */
 async function formatted(
   store: Store,
   request: RegistryRequest,

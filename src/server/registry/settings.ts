@@ -1,4 +1,8 @@
-/** Configs and modes. The empty subject stands for the global ones, and a context's prefix for that context's. */
+/**
+ * Reads and changes the settings of the schema registry, which are configs (such as the
+ * compatibility level) and modes (such as READONLY). The empty subject stands for the global
+ * settings, and a context's prefix for those of that context.
+ */
 import type { Setting, SettingType } from '../../internal-topics/schemas/records.ts'
 import { isRecord } from '../../schema-types/is-record.ts'
 import { contextOf } from '../../internal-topics/schemas/registered-schemas.ts'
@@ -6,7 +10,10 @@ import { RegistryError } from './errors.ts'
 import { COMPATIBILITY_LEVELS } from './options.ts'
 import type { Decision, Store } from './store.ts'
 
-/** As in Confluent's registry, the global settings are those of the default context, and this context has those of all. */
+/**
+ * The context whose settings apply to all contexts. As in Confluent's registry, the "global"
+ * settings are only those of the default context.
+ */
 const ALL_CONTEXTS = ':.__GLOBAL:'
 const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT']
 const UNSUPPORTED_CONFIGS = [
@@ -47,7 +54,10 @@ export function getSetting(
   )
 }
 
-/** Returns the subject's mode, unless it forbids changes. */
+/**
+ * Returns the subject's mode.
+ * @throws RegistryError if that mode forbids changes
+ */
 export function writableMode(store: Store, subject: string): 'IMPORT' | 'READWRITE' {
   const { mode } = settingOf(store, 'MODE', subject)
   if (mode === 'READWRITE' || mode === 'IMPORT') return mode
@@ -100,7 +110,10 @@ export function putMode(store: Store, subject: string, body: Setting, isForced: 
   return { result: { mode }, changes: [{ type: 'MODE', subject, setting: { mode } }] }
 }
 
-/** @param isRecursive the settings of a context's subjects are deleted with its own */
+/**
+ * Deletes a config or a mode.
+ * @param isRecursive whether the settings of a context's subjects are deleted with its own
+ */
 export function deleteSetting(
   store: Store,
   type: SettingType,
@@ -121,7 +134,10 @@ export function deleteSetting(
   }
 }
 
-/** A client that sends rules relies on them, so they are refused and not ignored. */
+/**
+ * Throws if the body uses one of these unsupported members. They are refused and not ignored,
+ * because a client that sends rules relies on them.
+ */
 export function refuseUnsupported(body: Setting, names: readonly string[]): void {
   const given = names.find((name) => hasContent(body[name]))
   if (given !== undefined)

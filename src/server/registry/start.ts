@@ -26,15 +26,19 @@ export interface RegistryStart extends Pick<
   BrokerOptions,
   'advertised' | 'host' | 'onTaskFailure' | 'readOnly' | 'sasl' | 'schemaRegistry' | 'tls'
 > {
-  /** For a read-only broker: `_schemas` from a reader that gets past damage, and knows what is lost. */
+  /**
+   * The schemas for a read-only broker. They come from the toolkit's reader of `_schemas`, which
+   * gets past damage and reports what is lost.
+   */
   readonly snapshot?: SchemasSnapshot | undefined
   /** Receives warnings, which are process warnings by default. */
   readonly onLog?: ((line: string, level: 'warn') => void) | undefined
 }
 
 /**
- * Starts the registry of a single broker or a test cluster. It has a thread of its own, because a client chooses how long its HTTP,
- * its schema and their comparison take. The broker's thread only reads and appends batches, and checks logins.
+ * Starts the schema registry of a single broker or a test cluster. It runs in a worker thread,
+ * because a client can make HTTP, parsing and compatibility checks take long. The broker's thread
+ * only reads and appends batches, and checks logins.
  */
 export async function startRegistry(
   target: TestTarget,
@@ -88,7 +92,7 @@ function brokerCalls(
   topic: SchemasTopic,
   { sasl, onTaskFailure, onLog = emitWarning }: RegistryStart,
 ): BrokerCalls {
-  // No client sees a salt of these users, so the secret need not last.
+  // No client sees a salt of these users, so the secret need not be persistent.
   const users = authenticationOf({ sasl }, 0, () => ({
     saltSecret: randomBytes(32),
     stored: storedVerifiers(() => target.image()),

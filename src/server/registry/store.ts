@@ -8,22 +8,29 @@ import { SchemaState } from '../../internal-topics/schemas/state.ts'
 import type { BrokerCalls, RegistrySetup, CommittedBatches, TopicPosition } from './calls.ts'
 import { RegistryError } from './errors.ts'
 
-/** A request's response, and what must be written before it is sent. */
+/**
+ * The result of a request, and the changes that must be written to `_schemas` before it is sent.
+ */
 export interface Decision<Result = unknown> {
   readonly result: Result
   readonly changes?: readonly SchemasChange[]
 }
 
-/** The state that follows `_schemas`. It changes only by records that were read from there. */
+/**
+ * The schema registry's state, which follows the topic `_schemas`. The state changes only through
+ * records that were read from that topic: a write appends its records, and then reads them back.
+ */
 export class Store {
   readonly setup: RegistrySetup
   state = new SchemaState()
-  /** Why the state may lack schemas. */
+  /** The reason why the state may lack schemas; undefined if `_schemas` was read without damage. */
   damage: string | undefined
   readonly #broker: BrokerCalls
   readonly #reads = new SerialQueue()
   readonly #writes = new SerialQueue()
-  /** A read that has not begun, and so serves every request that arrives until then. */
+  /**
+   * A queued read that has not begun, and so can serve every request that arrives until it does.
+   */
   #nextRead: Promise<string | undefined> | undefined
   #position: TopicPosition = { history: '', offset: 0n }
   #hasReachedEnd = false
@@ -39,13 +46,19 @@ export class Store {
     void this.#broker.warn(text).catch(() => undefined)
   }
 
-  /** Applies what is committed by now. While the topic has no leader, the state that was last read to the end stays in use. */
+  /**
+   * Applies all records that are committed. While the topic has no leader, the state that was last
+   * read to the end stays in use.
+   */
   async catchUp(): Promise<void> {
     const failure = await this.#read()
     if (failure !== undefined && !this.#hasReachedEnd) throw storeError(failure)
   }
 
-  /** Writes take turns. Each decides on all records before it, and resolves when its own are committed. */
+  /**
+   * Runs one write at a time. `decide` sees all records before its own, and the promise resolves
+   * when its changes are committed.
+   */
   write<Result>(decide: () => Decision<Result> | Promise<Decision<Result>>): Promise<Result> {
     if (this.setup.readOnly)
       throw new RegistryError(
@@ -71,12 +84,16 @@ export class Store {
     })
   }
 
-  /** @returns why the end was not reached */
+  /**
+   * Reads `_schemas` to its end. Resolves to the reason if the end was not reached, and otherwise
+   * to undefined.
+   */
   async #read(): Promise<string | undefined> {
     if (this.setup.snapshot !== undefined) return undefined
     return (this.#nextRead ??= this.#reads.enqueue(async () => {
       this.#nextRead = undefined
-      // Requests that are under way must not see a new state before it is whole.
+      // A state that is rebuilt from the start stays local until it is complete, so that requests
+      // under way do not see it.
       let [state, position] = [this.state, this.#position]
       for (;;) {
         const piece = await this.#broker.read(position).catch(messageOf)
@@ -102,7 +119,7 @@ export class Store {
   async #apply({ batches, damage }: CommittedBatches, state: SchemaState): Promise<void> {
     this.#noteDamage(damage)
     if (batches.length === 0) return
-    // The start need not wait for the codecs.
+    // The import is lazy, so that the start need not wait for the compression codecs.
     const { batchAt } = await import('../../records/batches.ts')
     for (const bytes of batches) {
       try {

@@ -1,3 +1,7 @@
+/**
+ * The broker's side of the schema registry: it reads and appends the batches of `_schemas` for the
+ * registry's worker thread.
+ */
 import { dirname } from 'node:path'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
@@ -14,11 +18,15 @@ import { newTopic } from '../topics/topic-manager.ts'
 import type { CommittedBatches, TopicPosition } from './calls.ts'
 import { advice, kafkats } from '../../base/text/advice.ts'
 
+/** The size after which one read stops at the next batch boundary. */
 const PIECE_BYTES = 128 * 1024
 /** How long a write waits for a leader, and then for the replicas. */
 const WRITE_TIMEOUT_MS = 10_000
 
-/** `_schemas` at the broker that leads it. `BrokerCalls` describes the methods. */
+/**
+ * Accesses `_schemas` at the broker that leads it. `BrokerCalls` (server/registry/calls.ts)
+ * describes the methods.
+ */
 export class SchemasTopic {
   readonly #target: TestTarget
   readonly #readOnly: boolean
@@ -28,7 +36,10 @@ export class SchemasTopic {
     this.#readOnly = readOnly
   }
 
-  /** Throws InvalidArgumentError or InvalidConfigError if the topic cannot hold a registry's state. */
+  /**
+   * Checks the topic when the registry starts, and creates it unless the broker is read-only.
+   * @throws InvalidArgumentError, InvalidConfigError if the topic cannot hold a registry's state
+   */
   async open(): Promise<void> {
     const target = this.#target
     if (target.brokers().some(({ logs }) => logs.offline.has(SCHEMAS_PARTITION)))
@@ -84,7 +95,8 @@ export class SchemasTopic {
       if (history === from.history && from.offset <= end) return readPiece(log, from, end)
       const start = { history, offset: log.logStartOffset }
       if (this.#readOnly) return { damage: missingEnd(log), ...readPiece(log, start, end) }
-      // The high watermark of a new leader may lie before writes that were answered.
+      // The high watermark of a new leader may lie before writes that were acknowledged, so the
+      // read waits until it has reached the end.
       return uncommitted(log) ?? readPiece(log, start, end)
     })
   }
@@ -128,7 +140,8 @@ function readPiece(
     })) {
       bytes += batch.sizeInBytes
       batches.push(lastingCopy(batch.buffer))
-      // No checksum covers an offset, so one that cannot be right ends no piece.
+      // No checksum covers a batch's offset, so an implausible one is not used as the position of
+      // the next read.
       if (offsetAfter(batch) <= startOffset || offsetAfter(batch) > end) continue
       next = offsetAfter(batch)
       if (bytes >= PIECE_BYTES) return upTo(next)
@@ -143,7 +156,10 @@ function readPiece(
   }
 }
 
-/** What a log that was not recovered lacks at its end. */
+/**
+ * Returns a message if a log that was not recovered lacks records at its end, and otherwise
+ * undefined.
+ */
 function missingEnd({ dir, fs, logEndOffset, segments }: Log): string | undefined {
   const last = segments.at(-1)
   const batch =

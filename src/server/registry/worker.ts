@@ -1,4 +1,6 @@
-/** The registry's thread. */
+/**
+ * The entry point of the schema registry's worker thread, which server/registry/start.ts starts.
+ */
 import { type MessagePort, workerData } from 'node:worker_threads'
 import { Access } from './access.ts'
 import { type BrokerCalls, connect, type RegistrySetup } from './calls.ts'

@@ -4,13 +4,16 @@ import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
-/** Error code and message of one part of a response. */
+/** The error code and message of one part of a response, such as a topic or a partition. */
 export interface ApiError {
   readonly errorCode: number
   readonly errorMessage: string | null
 }
 
-/** A message may quote the longest string, and has to fit one. */
+/**
+ * The length to which messages are cut. A message may quote the longest string of the protocol, and
+ * must itself fit into such a string.
+ */
 const MAX_MESSAGE_CHARS = 10_000
 
 export const NO_ERROR: ApiError = { errorCode: ERROR_CODES.NONE, errorMessage: null }
@@ -24,7 +27,8 @@ export function apiError(name: ErrorName, message: string | null = null): ApiErr
 }
 
 /**
- * The name with which a response reports a failure of the engine. Kafka: Errors.forException
+ * Returns the Kafka error with which a response reports a failure of the engine. Kafka:
+ * Errors.forException
  * @throws the error itself if the engine did not raise it on purpose
  */
 export function errorNameOf(error: unknown): ErrorName {
@@ -35,9 +39,8 @@ export function errorNameOf(error: unknown): ErrorName {
 }
 
 /**
- * Does work that may fail on disk.
- * @param outcomeOf the answer to work that did not fail
- * @returns the failure, as the answer to this part of the request
+ * Runs work that may fail on disk, and turns a failure into the error for one part of a response.
+ * @param outcomeOf converts the result of work that succeeded
  */
 export function* attemptedInSteps<Result, Outcome = ApiError>(
   steps: Steps<Result>,
@@ -67,13 +70,13 @@ export const DEFAULT_MESSAGES = {
     'This most likely occurs because of a request being malformed by the client library or the message was sent to an incompatible broker. See the broker logs for more details.',
 } as const
 
-/** To a client that may not do this to the cluster. */
+/** The error for a client whose ACLs do not allow an operation on the cluster. */
 export const CLUSTER_REFUSED = apiError(
   'CLUSTER_AUTHORIZATION_FAILED',
   DEFAULT_MESSAGES.CLUSTER_AUTHORIZATION_FAILED,
 )
 
-/** To a client that may not do this to a topic. */
+/** The error for a client whose ACLs do not allow an operation on a topic. */
 export const TOPIC_REFUSED = apiError(
   'TOPIC_AUTHORIZATION_FAILED',
   DEFAULT_MESSAGES.TOPIC_AUTHORIZATION_FAILED,

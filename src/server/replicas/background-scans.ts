@@ -1,3 +1,9 @@
+/**
+ * Keeps long scans of a log from blocking the broker's event loop. A log that is served read-only
+ * was not recovered, so it may lack a producer snapshot and indexes, and any log may have a sparse
+ * index. A fetch could then have to scan much of the log. The scans are generators (`Steps`), which
+ * do a bounded amount of work between two yields.
+ */
 import { CorruptObjectError, KafkatsError } from '../../base/errors.ts'
 import { isAbsenceOrDamage } from '../../base/machine-failure.ts'
 import { hasMounts, type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
@@ -5,24 +11,36 @@ import { runToCompletion, type Steps } from '../../base/concurrency/steps.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
-/** So many take about 10 ms. */
+/**
+ * The most offsets that are replayed on the event loop to load the producer state. They take about
+ * 10 ms.
+ */
 const OFFSETS_AT_ONCE = 10_000n
-/** Of a replay of so many. It takes more if the snapshot that it counts on turns out to be damaged. */
+/**
+ * The most steps that such a replay may take. It takes more if the snapshot that it relies on turns
+ * out to be damaged.
+ */
 const REPLAY_STEPS = 50
-/** Of transaction indexes; to open one counts like ten. */
+/**
+ * The number of entries of transaction indexes that one step surveys. Opening an index counts as
+ * `ENTRIES_PER_SEGMENT` entries.
+ */
 const ENTRIES_PER_STEP = 5000
 const ENTRIES_PER_SEGMENT = 10
 
 /**
- * A log that is only read was not recovered: its producers may have no snapshot, and its segments no index. Other logs may have a
- * sparse one. What it takes long to find then is looked for in the background, one walk at a time, and the client asks again.
+ * Decides whether a read can be served at once. If it needs a long scan, that scan is started in
+ * the background, one at a time, and the client gets an error that it retries.
  */
 export class BackgroundScans {
   readonly #turn = new Semaphore()
   readonly #waiting = new WeakSet<Log>()
   readonly #surveyed = new WeakSet<Log>()
 
-  /** Whether its producers and its last stable offset can be had at once. */
+  /**
+   * Whether a log's producer state and last stable offset are available without a long scan. If
+   * not, the scan is started.
+   */
   hasProducers(log: Log): boolean {
     const { unreplayedOffsets } = log
     if (unreplayedOffsets === 0n) return true
@@ -34,7 +52,10 @@ export class BackgroundScans {
     return false
   }
 
-  /** Whether a read from `offset` can begin at once. It also looks up where it has to end. */
+  /**
+   * Whether a read from `offset` can find its start and its end without a long scan. If not, the
+   * scan is started.
+   */
   canRead(log: Log, offset: bigint, isolation: Isolation): boolean {
     if (!this.hasProducers(log)) return false
     return (
@@ -45,10 +66,13 @@ export class BackgroundScans {
     )
   }
 
-  /** Whether aborted transactions can be listed at once. Behind a long transaction a search goes through all that follow. */
+  /**
+   * Whether aborted transactions can be listed without a long scan. After a long transaction, a
+   * search goes through the indexes of all segments that follow.
+   */
   #hasAborts(log: Log): boolean {
     if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
-    // Of a bucket only the indexes are fetched that a read needs.
+    // A log in a bucket is not surveyed, so that only the indexes that a read needs are fetched.
     if (hasMounts(log.fs)) return true
     if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
     return this.#surveyed.has(log)
@@ -61,7 +85,7 @@ export class BackgroundScans {
         yield* segment.txnIndex.survey()
         count += segment.txnIndex.entries + ENTRIES_PER_SEGMENT
       } catch (error) {
-        // A fetch that needs this index meets the same damage.
+        // The error is ignored here, because a fetch that needs this index reports the same damage.
         if (!(error instanceof KafkatsError)) throw error
       }
       if (count < ENTRIES_PER_STEP) continue
@@ -71,6 +95,9 @@ export class BackgroundScans {
     this.#surveyed.add(log)
   }
 
+  /**
+   * Whether the batch at an offset can be found without a long scan. If not, the scan is started.
+   */
   #reaches(log: Log, offset: bigint): boolean {
     if (offset >= log.logEndOffset) return true
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
@@ -86,15 +113,20 @@ export class BackgroundScans {
     if (this.#waiting.has(log)) return
     this.#waiting.add(log)
     void runInBackground(this.#turn.hold(walk))
-      // A fetch meets the same damage. The steps of a log that is closed fail, too.
+      // Errors are ignored: a fetch reports the same damage, and the steps of a closed log fail
+      // too.
       .catch(() => undefined)
       .finally(() => this.#waiting.delete(log))
   }
 }
 
-/** {@link BackgroundScans.hasProducers} for who can wait. The batch at the log start is looked up if a transaction is open below it. */
+/**
+ * Loads a log's producer state, as {@link BackgroundScans.hasProducerState} does, for a caller that
+ * can wait. The batch at the log start is located first, because it is looked up if a transaction
+ * is open below it.
+ */
 export function* loadProducers(log: Log): Steps<void> {
-  // It reports an earlier failure of the disk.
+  // There is nothing to replay, but the call reports an earlier failure of the disk.
   if (log.unreplayedOffsets === 0n) return yield* log.loadProducerState()
   const { segments, logStartOffset } = log
   try {
@@ -104,15 +136,16 @@ export function* loadProducers(log: Log): Steps<void> {
         ?.approach(logStartOffset) ?? []
     )
   } catch (error) {
-    // Who needs that batch meets the same damage.
+    // The error is ignored here, because a read of that batch reports the same damage.
     if (!(error instanceof KafkatsError)) throw error
   }
   yield* log.loadProducerState()
 }
 
 /**
- * Loads the producers of logs in a bucket or an archive before any client is served. A replay cannot be broken off to wait for a
- * request, and one that a request has ended would leave a wrong last stable offset.
+ * Loads the producer state of logs in a bucket or an archive before any client is served. A replay
+ * cannot be suspended while a request to the bucket is under way, and a replay that such a request
+ * has aborted would leave a wrong last stable offset.
  *
  * @throws StoreError, StorageIoError, CorruptObjectError
  */
@@ -121,19 +154,25 @@ export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): voi
     try {
       runToCompletion(log.loadProducerState())
     } catch (error) {
-      // A fetch meets the damage of a batch itself.
+      // A damaged batch is ignored here, because a fetch reports it.
       if (error instanceof CorruptObjectError || !isAbsenceOrDamage(error)) throw error
     }
   }
 }
 
-/** Goes on to the end, because a consumer's next fetch lies further. */
+/**
+ * Scans a segment up to `offset`, and then on to `end`, because a consumer's next fetch lies
+ * further on.
+ */
 function* walkPast(segment: Log['segments'][number], offset: bigint, end: bigint): Steps<void> {
   yield* segment.approach(offset)
   yield* segment.approach(end)
 }
 
-/** Whether a walk ends, or fails, within so many steps. Otherwise it is given up. */
+/**
+ * Runs a scan for at most `steps` steps, and returns whether it has ended or failed by then. A
+ * longer scan is abandoned.
+ */
 function isShort(walk: Steps<void>, steps = 2): boolean {
   try {
     for (let step = 0; step < steps; step++) if (walk.next().done === true) return true

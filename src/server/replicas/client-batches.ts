@@ -17,29 +17,40 @@ import { COMPRESSED_PER_STEP, type LogAppend, type LogConfig } from '../../stora
 export type BatchLimits = Pick<LogAppend, 'bounds' | 'maxDecompressedBytes'>
 
 /**
- * A larger batch goes to a worker if it has to be decompressed or compressed. For a smaller one,
- * its decompressed size decides.
+ * The size limit of a quick batch that has to be decompressed or compressed. Below it, the
+ * decompressed size decides.
  */
 const QUICK_BYTES = 64 * 1024
 /**
- * A larger batch goes to a worker in any case, because every two of its bytes may be a header to
- * check.
+ * The size limit of a quick batch that is copied as it is. Even that needs one, because every two
+ * of its bytes may be a header to check.
  */
 const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
-/** The highest compression ratio of a quick batch. Its lane was chosen by its compressed size. */
+/**
+ * The highest compression ratio of a quick batch, because the scheduler has estimated the request's
+ * cost from its compressed size.
+ */
 const QUICK_RATIO = 256
-/** Checking a record takes up to 0.7 µs, and rewriting it 2 µs. */
+/**
+ * The most records in a quick batch. Checking a record takes up to 0.7 µs, and rewriting it 2 µs.
+ */
 const QUICK_RECORDS = 4000
-/** Checking a header takes 30 ns, and an invalid batch is scanned three times. */
+/**
+ * The most headers in a quick batch. Checking a header takes 30 ns, and an invalid batch is scanned
+ * three times.
+ */
 const QUICK_HEADERS = 200_000
-/** Above this level zstd is slow even for a few bytes. */
+/** The highest zstd level of a quick batch. Above it, zstd is slow even for a few bytes. */
 const QUICK_ZSTD_LEVEL = 12
 
 const HEADERS = 10_000
 const KEY_BYTES = 8 * 1024 * 1024
 
-/** The limits in a worker thread. @param batchBytes `kafkats.max.batch.bytes` */
+/**
+ * Returns the limits for validation in a worker thread.
+ * @param batchBytes `kafkats.max.batch.bytes`
+ */
 export function slowLimits(batchBytes: number): BatchLimits {
   return { bounds: { headers: HEADERS, keyBytes: KEY_BYTES, batchBytes, rebuiltItems: 1_000_000 } }
 }

@@ -4,23 +4,27 @@ import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** Records below `offset` were deleted from the leader's log. */
+/** A deletion of the records below `offset`, which the leader has already made in its log. */
 export interface Deletion {
   readonly partition: Partition
   readonly offset: bigint
 }
 
-/** Where the log starts that has removed the least, and whether that is far enough. */
+/**
+ * The result for one partition. `lowWatermark` is the lowest log start offset of its live replicas,
+ * and `error` is `NONE` if that has reached the deletion's offset.
+ */
 export interface DeletionOutcome {
   readonly error: ErrorName
   readonly lowWatermark: bigint
 }
 
 /**
- * Waits until all replicas in service have deleted records, too. After the time they still do so when they ask the leader again.
+ * Waits until all live replicas have deleted the records too. After a timeout they still delete
+ * them, with their next fetch from the leader.
  *
  * Kafka: server/purgatory/DelayedDeleteRecords.java
- * @param hurry its abort ends the time
+ * @param hurry if it aborts, the wait times out early
  */
 export function whenDeleted(
   replicas: ReplicaManager,

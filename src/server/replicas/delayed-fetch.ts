@@ -27,7 +27,7 @@ export class DelayedFetch implements DelayedOperation {
   constructor(options: {
     readonly replicas: ReplicaManager
     readonly fetch: Fetch
-    /** What the first read found, for each part. */
+    /** The result of the first read, for each part. */
     readonly found: readonly ReadResult[]
     /** Called once, with the steps that read the results for the response. */
     readonly complete: (finalRead: Steps<readonly ReadResult[]>) => void
@@ -64,7 +64,8 @@ export class DelayedFetch implements DelayedOperation {
     this.#bytes += bytes - (this.#partBytes[index] ?? 0)
     this.#partBytes[index] = bytes
     if (!reader.isComplete && this.#bytes < fetch.minBytes) return false
-    // With several parts, what this one may return depends on those before it.
+    // The result is reused only if there is one part. With several, how much this one may return
+    // depends on those before it.
     if (fetch.parts.length === 1) this.#current[index] = result
     this.expire()
     return true

@@ -1,3 +1,7 @@
+/**
+ * Lets a request wait in the purgatory until each of its partitions has an outcome, such as being
+ * replicated. Produce and DeleteRecords requests wait in this way.
+ */
 import { setMaxListeners } from 'node:events'
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
@@ -13,8 +17,8 @@ import { LANES } from '../scheduling/lanes.ts'
 export const WAITING_PARTITION_BYTES = 1024
 
 /**
- * What a request waits for in one partition. `now` is the partition at that moment, or the reason
- * why this broker no longer serves it.
+ * The condition that a request waits for in one partition. `now` is the partition at that moment,
+ * or the error if this broker has stopped serving it.
  */
 export interface AwaitedOutcome<T> {
   readonly partition: Partition

@@ -1,3 +1,7 @@
+/**
+ * Reads the partitions of a Fetch request within its limits, and decides whether the request can be
+ * answered or should wait for more records.
+ */
 import { mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
@@ -24,12 +28,12 @@ export interface FetchPart {
 /** The broker that fetches as a replica. */
 export type Follower = Pick<FollowerPosition, 'brokerId' | 'brokerEpoch'>
 
-/** Who has sent a fetch, and when. */
+/** The sender of a fetch, and its time of arrival. */
 export interface FetchOrigin {
   readonly clientId: string
-  /** Tells apart the clients that have the same id. */
+  /** An object that identifies the connection, to tell apart clients that have the same id. */
   readonly connection: object
-  /** By `performance.now()`. */
+  /** The time of arrival, as `performance.now()` gives it. */
   readonly receivedAtMs: number
 }
 
@@ -47,14 +51,20 @@ export interface Fetch {
   readonly origin?: FetchOrigin | undefined
 }
 
-/** Sees each new fetch with the results of its first read, while a test waits for a consumer. */
+/**
+ * A callback that gets each new fetch with the results of its first read, while a test waits for a
+ * consumer.
+ */
 export type FetchObserver = (fetch: Fetch, results: readonly ReadResult[]) => void
 
 /** The outcome of reading a fetch once. */
 export interface FetchRead {
   /** One result for each part, in their order. */
   readonly results: readonly ReadResult[]
-  /** Waiting would not improve the response: it has enough bytes, an error, a diverging epoch or a preferred replica. */
+  /**
+   * Whether waiting would not improve the response: it has enough bytes, an error, a diverging
+   * epoch or a preferred replica.
+   */
   readonly isComplete: boolean
 }
 
@@ -91,7 +101,10 @@ export function* readFetch(replicas: ReplicaManager, fetch: Fetch): Steps<FetchR
   return { results, isComplete: !mayWait || isRejected || reader.isComplete }
 }
 
-/** Tells a partition how far a follower has got. @returns an error if the partition does not accept it as a replica */
+/**
+ * Reports a follower's position to the partition's leader state.
+ * @returns an error if the partition does not accept the follower as a replica
+ */
 function reportPosition(
   { brokerId, brokerEpoch }: Follower,
   { partition, target: { fetchOffset, logStartOffset } }: FetchPart,
@@ -103,7 +116,10 @@ function reportPosition(
     : partition.followers.fetched({ brokerId, brokerEpoch, fetchOffset, logStartOffset })
 }
 
-/** A number that grows whenever the fetch could read further. It avoids the last stable offset, which may take a scan of a file. */
+/**
+ * Returns a number that grows whenever the fetch could read further. It is not based on the last
+ * stable offset, because finding that may take a scan of a file.
+ */
 function progressOf({ partition }: FetchPart, isolation: Isolation): bigint | undefined {
   if (!('log' in partition)) return undefined
   const { log } = partition

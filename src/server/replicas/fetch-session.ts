@@ -7,9 +7,9 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 
 /** A partition of a fetch request. */
 export interface FetchTarget {
-  /** Empty in versions with topic ids. */
+  /** The topic's name; empty in versions with topic ids. */
   readonly topic: string
-  /** Zero in versions with names. */
+  /** The topic's id; the zero UUID in versions with names. */
   readonly topicId: string
   readonly partition: number
   readonly fetchOffset: bigint
@@ -18,26 +18,26 @@ export interface FetchTarget {
   readonly currentLeaderEpoch: number
   /** −1 if unknown to the client. */
   readonly lastFetchedEpoch: number
-  /** Of a follower's log; −1 from a client. */
+  /** The log start offset of a follower; −1 from a consumer. */
   readonly logStartOffset: bigint
 }
 
-/** The parts of a partition's answer that decide whether an incremental response holds it. */
+/** The fields of a partition's result that decide whether an incremental response includes it. */
 export interface FetchOutcome {
   readonly errorCode: number
   readonly highWatermark: bigint
   readonly logStartOffset: bigint
   readonly recordsBytes: number
-  /** The answer holds a diverging epoch. */
+  /** Whether the result has a diverging epoch. */
   readonly isDiverging: boolean
-  /** The answer names another replica to read from. */
+  /** Whether the result names another replica to read from. */
   readonly isElsewhere?: boolean | undefined
 }
 
 export interface FetchSessionRequest {
   readonly sessionId: number
   readonly sessionEpoch: number
-  /** Topics have ids instead of names. */
+  /** Whether topics are identified by ids instead of names. */
   readonly usesTopicIds: boolean
   readonly targets: readonly FetchTarget[]
   readonly forgotten: readonly {
@@ -55,16 +55,17 @@ export type FetchSessionError =
 
 /** One fetch within its session: the partitions to read, and which of them to answer. */
 export interface FetchContext {
-  /** In reading order. */
+  /** The partitions to read, in reading order. */
   readonly targets: readonly FetchTarget[]
-  /** Of the session that there was before this fetch; 0 for none. */
+  /** The id of the session that existed before this fetch; 0 for none. */
   readonly sessionId: number
-  /** What {@link conclude} would return as `answered`; changes nothing. */
+  /** Returns the indexes that {@link conclude} would return as `answered`, and changes nothing. */
   answeredBy(outcomes: readonly FetchOutcome[]): readonly number[]
   /**
-   * Takes the outcomes into the session.
-   * @param outcomes of all targets, in their order
-   * @returns the session's id, 0 for none, and the places in `targets` of what the response holds
+   * Updates the session with the outcomes, or creates it.
+   * @param outcomes the outcomes of all targets, in their order
+   * @returns the session's id, 0 for none, and the indexes in `targets` of the partitions that the
+   * response includes
    */
   conclude(outcomes: readonly FetchOutcome[]): {
     readonly sessionId: number
@@ -76,12 +77,15 @@ const NO_SESSION = 0
 const INITIAL_EPOCH = 0
 const FINAL_EPOCH = -1
 const MAX_INT32 = 0x7fffffff
-/** `min.incremental.fetch.session.eviction.ms` */
+/**
+ * The age at which a session may be evicted: the default of
+ * `min.incremental.fetch.session.eviction.ms`.
+ */
 const EVICTION_MS = 120_000
 
 interface CachedPartition {
   target: FetchTarget
-  /** As last sent; −1 makes the next response hold the partition. */
+  /** The high watermark that was last sent; −1 makes the next response include the partition. */
   highWatermark: bigint
   logStartOffset: bigint
 }
@@ -92,7 +96,9 @@ class FetchSession {
   readonly createdMs: number
   usedMs: number
   epoch = 1
-  /** In reading order: a partition that returned records moves to the end. */
+  /**
+   * The session's partitions, in reading order: a partition that returned records moves to the end.
+   */
   readonly partitions: Map<string, CachedPartition>
 
   constructor(
@@ -124,9 +130,12 @@ export class FetchSessionCache {
 
   constructor(options: {
     readonly slots: number
-    /** Of all sessions together, as a limit of memory: about 400 bytes each. */
+    /** The most partitions of all sessions together. It limits memory, at about 400 bytes each. */
     readonly maxPartitions: number
-    /** Of one session, which each of its fetches goes through: no more than a full fetch can name. */
+    /**
+     * The most partitions of one session, all of which each of its fetches visits. It is no more
+     * than a full fetch can name.
+     */
     readonly maxOwnPartitions: number
     readonly now?: () => number
   }) {
@@ -140,12 +149,12 @@ export class FetchSessionCache {
     return this.#sessions.size
   }
 
-  /** Partitions of all sessions together. */
+  /** The number of partitions of all sessions together. */
   get partitionCount(): number {
     return this.#partitionCount
   }
 
-  /** Partitions of a session; 0 if there is none. */
+  /** Returns the number of partitions of a session; 0 if there is no such session. */
   sizeOf(sessionId: number): number {
     return this.#sessions.get(sessionId)?.partitions.size ?? 0
   }
@@ -168,7 +177,8 @@ export class FetchSessionCache {
       answeredBy: () => placesOf(targets),
       conclude: (outcomes) => {
         const answered = placesOf(targets)
-        // Mostly partitions that do not exist: the client is confused, and its next fetch may be full again.
+        // No session is created if most partitions fail, usually because they do not exist. The
+        // client's next fetch is then a full one again.
         const failed = outcomes.reduce((count, { errorCode }) => count + Number(errorCode !== 0), 0)
         if (targets.length === 0 || failed > targets.length / 2 || targets.some(isImpossible)) {
           return { sessionId: NO_SESSION, answered }
@@ -188,7 +198,8 @@ export class FetchSessionCache {
     if (session === undefined) return 'FETCH_SESSION_ID_NOT_FOUND'
     if (session.epoch !== request.sessionEpoch) return 'INVALID_FETCH_SESSION_EPOCH'
     if (session.usesTopicIds !== request.usesTopicIds) return 'FETCH_SESSION_TOPIC_ID_ERROR'
-    // The client sends a full fetch next, which gets a session if there is room.
+    // Ends the session. The client then sends a full fetch, which gets a new session if there is
+    // room.
     const end = (): FetchSessionError => {
       this.#delete(session.id)
       return 'FETCH_SESSION_ID_NOT_FOUND'
@@ -284,13 +295,14 @@ export class FetchSessionCache {
   #delete(id: number): boolean {
     const { partitions } = this.#sessions.get(id) ?? {}
     this.#partitionCount -= partitions?.size ?? 0
-    // A fetch that waits keeps the map, with all that others have added.
+    // The map is cleared, because a waiting fetch would keep it alive, with all that other fetches
+    // have added.
     partitions?.clear()
     return this.#sessions.delete(id)
   }
 }
 
-/** With the limits of a broker's settings. */
+/** Creates a session cache with the limits of a broker's config. */
 export function fetchSessionsOf(config: BrokerConfig): FetchSessionCache {
   return new FetchSessionCache({
     slots: config.number('max.incremental.fetch.session.cache.slots'),
@@ -308,12 +320,17 @@ function sessionless({ targets }: FetchSessionRequest): FetchContext {
   }
 }
 
-/** An iterator would make an object for each. */
+/**
+ * Returns the indexes of all targets. It avoids `keys()`, whose iterator would allocate an object
+ * for each.
+ */
 function placesOf(targets: readonly FetchTarget[]): number[] {
   return targets.map((_, place) => place)
 }
 
-/** Updates the session by an outcome. @returns whether the response must hold the partition */
+/**
+ * Stores an outcome in the session, and returns whether the response must include the partition.
+ */
 function take(partition: CachedPartition, outcome: FetchOutcome): boolean {
   const { highWatermark, logStartOffset, errorCode } = outcome
   const mustRespond = isNews(partition, outcome)
@@ -322,7 +339,7 @@ function take(partition: CachedPartition, outcome: FetchOutcome): boolean {
   return mustRespond
 }
 
-/** Whether an incremental response holds the partition. */
+/** Whether an incremental response must include the partition. */
 function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
   return (
     outcome.recordsBytes > 0 ||
@@ -334,7 +351,10 @@ function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
   )
 }
 
-/** A session would keep its name, of whatever length, and with two bytes a character. */
+/**
+ * Whether no topic can have this name, because it is too long or needs two bytes a character in
+ * memory. Such a name is kept out of sessions, whose memory limit counts only partitions.
+ */
 function isImpossible({ topic }: Pick<FetchTarget, 'topic'>): boolean {
   return topic.length > MAX_TOPIC_NAME_LENGTH || isWide(topic)
 }

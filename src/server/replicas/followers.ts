@@ -3,35 +3,51 @@ import type { ErrorName } from '../../base/error-codes.ts'
 /** Where a follower's next fetch begins, which tells the leader what it has. */
 export interface FollowerPosition {
   readonly brokerId: number
-  /** Of its registration; −1 if it does not say. */
+  /** The broker epoch of the follower's registration; −1 if the fetch does not have it. */
   readonly brokerEpoch: bigint
   readonly fetchOffset: bigint
   readonly logStartOffset: bigint
 }
 
 /**
- * The replicas of a partition that this node leads in a cluster. A node of its own has none: there every append is replicated
- * at once.
+ * The replication state of a partition that this node leads in a cluster, which
+ * server/cluster-broker/leader-partition.ts implements. A single node has none, and every append
+ * counts as replicated at once.
  *
  * Kafka: core/cluster/Partition.scala
  */
 export interface Followers {
   /** The leader epoch in which this node leads. The metadata may have a later one already. */
   readonly leaderEpoch: number
-  /** The partition has as many in-sync replicas as `min.insync.replicas` asks for. */
+  /** Whether the partition has as many in-sync replicas as `min.insync.replicas` asks for. */
   readonly areEnough: boolean
-  /** An in-sync follower has not caught up for two seconds. */
+  /** Whether an in-sync follower has not caught up for two seconds. */
   readonly isOneBehind: boolean
-  /** False after an election, until the high watermark is known to be as high as that of the leader before. */
+  /**
+   * Whether the high watermark is known to be as high as that of the previous leader. It is false
+   * for a while after an election.
+   */
   readonly knowHighWatermark: boolean
-  /** The lowest log start of the replicas in service: what is below it is gone everywhere. */
+  /**
+   * The lowest log start offset of the live replicas. The records below it are deleted on all of
+   * them.
+   */
   readonly lowWatermark: bigint
-  /** `NONE` once all in-sync replicas have what is below `offset`; undefined while one lacks it. */
+  /**
+   * Returns `NONE`, or an error if too few replicas are in sync, once all in-sync replicas have the
+   * records below `offset`. Returns undefined while one lacks them.
+   */
   replicationOf(offset: bigint): ErrorName | undefined
-  /** The leader's log has grown. */
+  /** Reports that the leader's log has grown. */
   appended(): void
-  /** The follower that a consumer of a rack should read from; undefined if that is the leader. */
+  /**
+   * Returns the follower that a consumer in this rack should read from; undefined if it should read
+   * from the leader.
+   */
   nearestTo(rackId: string, fetchOffset: bigint): number | undefined
-  /** A follower has asked. @returns why it gets nothing */
+  /**
+   * Records the position of a follower's fetch.
+   * @returns the error with which the fetch is refused, or undefined
+   */
   fetched(position: FollowerPosition): ErrorName | undefined
 }

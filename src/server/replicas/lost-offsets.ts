@@ -17,8 +17,9 @@ interface Loss {
 }
 
 /**
- * Keeps the consumers of a read-only broker from passing lost offsets. A range of a log is judged
- * when a fetch first finds no batch there, so that the start reads no more of the logs.
+ * Keeps the consumers of a read-only broker from silently skipping offsets that a log has lost,
+ * such as those of a missing segment file. A range of a log is checked for losses only when a fetch
+ * first finds no batch there, so that the broker's start need not read more of the logs.
  */
 export class LostOffsets {
   readonly #lossesIn: (log: Log) => (range: Range) => readonly Loss[]
@@ -26,7 +27,11 @@ export class LostOffsets {
   readonly #reported = new Set<Loss>()
   readonly #onRefused: (partition: string, error: KafkatsError) => void
 
-  /** @param onRefused is called for the first fetch that meets a loss */
+  /**
+   * @param lossesIn returns the function that finds the losses in a range of the log in a partition
+   * directory
+   * @param onRefused called for the first fetch that runs into each loss
+   */
   constructor(
     lossesIn: (dir: string) => (range: Range) => readonly Loss[],
     onRefused: (partition: string, error: KafkatsError) => void,
@@ -35,12 +40,18 @@ export class LostOffsets {
     this.#onRefused = onRefused
   }
 
-  /** Where a log began before it lost its first segments; undefined if it has lost none. */
+  /**
+   * Returns the offset at which a log began before it lost its first segments; undefined if it has
+   * lost none.
+   */
   findStart(log: Log): bigint | undefined {
     return this.#within(log, { to: log.logStartOffset })[0]?.from
   }
 
-  /** {@link readLog}, with CORRUPT_MESSAGE for a lost offset, because clients do not retry that in silence. */
+  /**
+   * Like {@link readLog}, but fails with CORRUPT_MESSAGE at a lost offset, because clients do not
+   * silently retry that error.
+   */
   read(request: ReadRequest): ReadResult {
     const { partition, fetchOffset } = request
     const { logStartOffset } = partition.log

@@ -1,10 +1,16 @@
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
-/** By a topic's settings. A number may be padded to 32 KB, and is asked for with each partition. */
+/**
+ * A cache of the parsed value, keyed by a topic's map of configs. The text may be padded to 32 KB,
+ * and the value is needed for each partition.
+ */
 const PARSED = new WeakMap<object, { readonly text: string; readonly value: number }>()
 
-/** How many in-sync replicas a topic's records with acks all need. */
+/**
+ * Returns a topic's `min.insync.replicas`: the number of in-sync replicas that an append with
+ * acks=all needs.
+ */
 export function minInsyncReplicas(
   config: BrokerConfig,
   image: MetadataImage,

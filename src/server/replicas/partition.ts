@@ -4,29 +4,40 @@ import type { Followers } from './followers.ts'
 
 /** A partition that this broker leads, or follows for consumers that may read from any replica. */
 export interface Partition {
-  /** Its {@link partitionKey}. */
+  /** The partition's {@link partitionKey}. */
   readonly key: string
   readonly topic: string
   readonly partition: number
   readonly topicId: string
   readonly leaderEpoch: number
   readonly log: Log
-  /** Why the log can only be read, such as a full disk; undefined if it takes records. */
+  /**
+   * The error that has made the log read-only, such as a full disk; undefined if it takes records.
+   */
   readonly writeFailure?: unknown
-  /** Undefined for a node that is no member of a cluster, and for a partition that is followed. */
+  /**
+   * The replication state. Undefined on a node that is not in a cluster, and for a partition that
+   * this broker follows.
+   */
   readonly followers?: Followers | undefined
-  /** Another broker leads it: only reads are served. */
+  /** Whether another broker leads the partition, so that only reads are served. */
   readonly isFollowed?: boolean | undefined
 }
 
-/** `topic-partition`: the directory's name, and what delayed operations wait on. */
+/**
+ * Returns `topic-partition`, which is the name of the partition directory and the key that delayed
+ * operations wait on.
+ */
 export function partitionKey(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
 const keys = new WeakMap<TopicImage, string[]>()
 
-/** {@link partitionKey} of a partition that exists. A map finds a string several times faster if it has seen it before. */
+/**
+ * Returns the {@link partitionKey} of an existing partition from a cache. A map finds a string
+ * several times faster if it has seen the same string object before.
+ */
 export function keyIn(topic: TopicImage, partition: number): string {
   let known = keys.get(topic)
   if (known === undefined) keys.set(topic, (known = new Array<string>(topic.partitions.length)))

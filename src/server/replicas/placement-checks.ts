@@ -1,19 +1,27 @@
 import { performance, setImmediate } from '../../base/platform/timers.ts'
 import type { Log } from '../../storage/index.ts'
 
-/** After so many checks of paths in a second, that of each log is checked only once in it. */
+/**
+ * After this many checks by path within a second, each log's path is checked at most once in the
+ * rest of that second.
+ */
 const PATH_CHECKS = 200
 
-/** When a log was last checked, by the counts of {@link PlacementChecks}. */
+/**
+ * The turn of the event loop in which a log was last checked, and the second in which its path was,
+ * by the counters of {@link ActiveSegmentChecks}.
+ */
 interface Checked {
   turn: number
   pathSecond: number
 }
 
 /**
- * Notices that another process has removed, truncated or moved a log's active segment, which a write would hide. A check
- * costs more than appending a small batch, so each log gets one in a turn of the event loop. A busy broker mostly
- * asks the open file, which shows a removal or a truncation. A move loses nothing, and may show a second later.
+ * Detects that another process has removed, truncated or moved a log's active segment, in which
+ * case writes would still succeed. A check costs more than appending a small batch, so each log
+ * gets at most one in a turn of the event loop. A busy broker mostly checks only the open file,
+ * which shows a removal or a truncation, and not the path. A move loses nothing, and may be
+ * detected a second later.
  */
 export class PlacementChecks {
   readonly #checked = new WeakMap<Log, Checked>()

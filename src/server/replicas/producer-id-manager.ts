@@ -5,7 +5,10 @@ import { Semaphore } from '../../base/concurrency/semaphore.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
-/** Clients may make up ids. Those further ahead of the metadata are taken for such. */
+/**
+ * How far a producer id in a log may be ahead of the metadata and still be skipped. Clients may
+ * make up ids, and those further ahead are assumed to be made up.
+ */
 const MAX_SKIPPED = 1_000_000n
 
 /**
@@ -16,21 +19,24 @@ const MAX_SKIPPED = 1_000_000n
  */
 export class ProducerIdManager {
   readonly #metadata: MetadataStore
-  /** One of a crowd asks for the block. */
+  /** Lets only one of many concurrent callers reserve the next block. */
   readonly #reserving = new Semaphore()
   #next = 0n
   #blockEnd = 0n
 
-  /** No block begins below it. */
+  /** The lowest id at which a block may begin. */
   readonly #least: bigint
 
-  /** @param logs in a copy they may be newer than the metadata, and would take the batches of new producers for duplicates */
+  /**
+   * @param logs the logs whose producer ids are skipped. In a copied log directory they may be
+   * newer than the metadata, and would then take the batches of new producers for duplicates.
+   */
   constructor(metadata: MetadataStore, logs: Iterable<ManagedLog> = []) {
     this.#metadata = metadata
     let least = metadata.image.nextProducerId
     const end = least + MAX_SKIPPED
     for (const { log, writeFailure } of logs) {
-      // One that is only read would be replayed for it.
+      // A read-only log is left out, because listing its producers would replay it.
       if (writeFailure !== undefined) continue
       for (const { producerId: id } of log.producerState.producers()) {
         if (id >= least && id < end) least = (id / BLOCK_SIZE + 1n) * BLOCK_SIZE
@@ -50,7 +56,10 @@ export class ProducerIdManager {
     if (yield* this.#metadata.change(() => this.#changes(), true)) this.#takeBlock()
   }
 
-  /** Throws if a block cannot be reserved. */
+  /**
+   * Returns the next id, and reserves a block first if necessary. Throws if a block cannot be
+   * reserved.
+   */
   next(): bigint {
     if (this.#next === this.#blockEnd) {
       this.#metadata.apply(this.#changes())
@@ -59,7 +68,7 @@ export class ProducerIdManager {
     return this.#next++
   }
 
-  /** None while ids are left. */
+  /** Returns the change of the metadata that reserves a block, or none while ids are left. */
   #changes(): readonly MetadataChange[] {
     if (this.#next < this.#blockEnd) return []
     const { nextProducerId: known } = this.#metadata.image

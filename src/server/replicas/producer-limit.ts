@@ -7,24 +7,30 @@ import { isInternalTopic } from './partition.ts'
 import type { ProducedBatch } from './produce-records.ts'
 
 /**
- * One producer's state in one partition is allowed for this many bytes of heap. It takes about a
- * quarter of them.
+ * The heap budget for the state of one producer in one partition. That state uses about a quarter
+ * of it.
  */
 const HEAP_BYTES_PER_PRODUCER = 2000
-/** A partition's table of producers grows in one step, and its snapshot is one write. */
+/**
+ * The most producers in one partition. Its table of producers grows in one step, and its snapshot
+ * is one write.
+ */
 const MAX_PER_PARTITION = 350_000
 /**
- * Coordinators append synchronously, so a roll of their partitions also encodes the snapshot in one
- * step.
+ * The most producers in a partition of a coordinator. Coordinators append synchronously, so a roll
+ * of their partitions also encodes the snapshot in one step.
  */
 const MAX_PER_COORDINATOR = 50_000
-/** A read_committed fetch lists, in one step, every aborted transaction that was open at its offset. */
+/**
+ * The most open transactions in one partition. A read_committed fetch lists, in one step, every
+ * aborted transaction that was open at its offset.
+ */
 const MAX_OPEN_TRANSACTIONS = 10_000
 /** The producers of all logs are counted at most this often, because that visits every log. */
 const COUNT_MS = 1000
 /**
- * The default `request.timeout.ms`. Batches that were in flight behind a rejected one have arrived
- * by then.
+ * How long a rejection is remembered: the default `request.timeout.ms`. Batches that were in flight
+ * behind a rejected one have arrived by then.
  */
 const IN_FLIGHT_MS = 30_000
 const REFUSED_KEPT = 16

@@ -22,7 +22,11 @@ export interface DelayedOperation {
   fail(error: unknown): void
 }
 
-/** The lanes in which a delayed operation runs. One event or timer can make thousands of operations due. */
+/**
+ * The lanes in which a delayed operation runs. A lane is the scheduler's queue for one kind of work
+ * (base/concurrency/scheduler.ts). Lanes are needed because one event or timer can make thousands
+ * of operations due.
+ */
 export interface WaitLanes {
   /** The lane of the attempt after the first event. It is also the default of the other two. */
   readonly lane?: Pick<Lane, 'run'>
@@ -210,8 +214,8 @@ export class Purgatory {
 }
 
 /**
- * Runs one of an operation's methods. An error fails the operation, not the process. @returns
- * whether it has ended
+ * Runs one of an operation's methods. An error fails the operation, not the process.
+ * @returns whether the operation has ended
  */
 function attempt(operation: DelayedOperation, step: () => unknown): boolean {
   try {

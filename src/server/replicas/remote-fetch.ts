@@ -12,14 +12,18 @@ import type { ReplicaManager } from './replica-manager.ts'
 import type { ReadResult } from './replica-reader.ts'
 import { straddlingAborts } from './straddling-aborts.ts'
 
-/** Records from a bucket or an archive have no descriptor to be sent from, so a response holds them in memory. */
+/**
+ * The size limit of a response's records. Records from a bucket or an archive have no file
+ * descriptor to be sent from, so they are kept in memory.
+ */
 const MAX_BYTES = 8 * 1024 * 1024
 
 /**
- * Reads the partitions of a fetch where logs are in a bucket or an archive. While a request to the bucket is under way, the broker
- * serves its other clients.
+ * Reads the partitions of a fetch on a broker that has logs in a bucket or an archive. While a
+ * request to the bucket is under way, the broker serves its other clients.
  *
- * @returns undefined if there is nothing to send. What a waiting fetch reads again is then in the cache.
+ * @returns undefined if there is nothing to send. The bytes that the waiting fetch reads again are
+ * then in the cache.
  */
 export function* readRemoteFetch(
   replicas: ReplicaManager,
@@ -70,6 +74,10 @@ function* withRecords(
   }
 }
 
+/**
+ * Returns the aborted transactions of a read. Below the local log start offset of a tiered log, it
+ * adds those that begin in the bucket and are aborted in the local segments.
+ */
 function* allAborted(
   log: Log,
   { abortedTransactions: indexed, fetchOffset }: FetchData,

@@ -31,7 +31,7 @@ export interface ClientAppendOptions extends AppendOptions {
 }
 
 /**
- * What became of a client's batch:
+ * The state of a client's batch when `appendFromClient` returns:
  * - a result, if the append is over;
  * - a promise, if the batch has its place in the partition's order and waits for the disk;
  * - a function, if the batch is too expensive to validate on the event loop. Nothing has been
@@ -39,7 +39,10 @@ export interface ClientAppendOptions extends AppendOptions {
  */
 export type ClientAppend = AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>)
 
-/** What the appender asks and tells the replica manager. A `Partition` is a snapshot, which may be stale after a wait. */
+/**
+ * The appender's callbacks into the replica manager. A `Partition` is a snapshot, which may be
+ * stale after a wait.
+ */
 export interface AppendHost {
   /** Whether this broker still leads the partition in the role that it had when it was looked up. */
   isLed(partition: Partition): boolean
@@ -152,7 +155,10 @@ export class ReplicaAppender {
     }
   }
 
-  /** Validates the batch on the event loop. @throws DecompressedTooLargeError if it turns out to exceed `options`' limits for that */
+  /**
+   * Appends a batch that is validated on the event loop.
+   * @throws DecompressedTooLargeError if the batch turns out to exceed the limits in `options`
+   */
   #appendOnLoop(
     partition: Partition,
     records: Buffer,

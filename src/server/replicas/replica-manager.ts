@@ -43,9 +43,10 @@ export type PartitionAppends = Pick<ReplicaManager, 'partition' | 'append' | 'co
 export type PartitionObserver = (partition: string, failure: unknown) => void
 
 /**
- * The way from a request to the partitions of this broker. It looks a partition up in the metadata
- * and the logs, passes appends to `replica-appender.ts` and reads to `replica-reader.ts`, and wakes
- * the requests that wait for a partition when it changes.
+ * Gives requests access to the partitions of this broker. It looks a partition up in the metadata
+ * and the logs, passes appends to server/replicas/replica-appender.ts and reads to
+ * server/replicas/replica-reader.ts, and wakes the requests that wait for a partition when it
+ * changes.
  *
  * Kafka: core/server/ReplicaManager.scala, core/cluster/Partition.scala
  */
@@ -62,13 +63,19 @@ export class ReplicaManager {
   followers: ReadonlyMap<string, Followers> | undefined
   /** Called when reading a partition fails with an I/O error. */
   onReadFailure: (partition: Partition, error: StorageIoError) => void = () => undefined
-  /** Called when a failure of the machine fails a read, because the response has no room for its cause. */
+  /**
+   * Called when a read fails through a fault of the machine and not of the disk
+   * (base/machine-failure.ts), because the response has no field for the cause.
+   */
   onMachineFailure: (partition: Partition, error: unknown) => void = () => undefined
-  /** Some logs are in a bucket or an archive. */
+  /** Whether some logs are in a bucket or an archive. */
   hasMounts = false
   /** Called when a bucket or an archive fails a read, or is damaged. */
   onRemoteFailure: (partition: Partition, error: Error) => void = () => undefined
-  /** Set for a read-only broker, unless its losses are accepted. */
+  /**
+   * The guard that fails fetches of lost offsets. It is set for a read-only broker, unless the user
+   * has accepted its losses.
+   */
   lostOffsets: LostOffsets | undefined
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
@@ -97,7 +104,7 @@ export class ReplicaManager {
       onAppended: (partition, info) => this.#appended(partition, info),
       onStorageError: ({ key }, error) => this.failed(key, error),
     })
-    // The startup report has named these already, so the observer is not told.
+    // The startup report has already named these partitions, so `onWritability` is not called.
     for (const [key, { writeFailure }] of logs.opened) {
       if (writeFailure !== undefined) this.#unwritable.set(key, 'disk')
     }
@@ -218,7 +225,10 @@ export class ReplicaManager {
     }
   }
 
-  /** The result of a read that has thrown an error of the engine. Throws any other. */
+  /**
+   * Returns the result for a read that has thrown an error of the engine, and rethrows any other
+   * error.
+   */
   failedToRead(partition: Partition, error: unknown): ReadResult {
     if (isMachineFailure(error)) this.onMachineFailure(partition, error)
     else if (error instanceof StorageIoError) this.onReadFailure(partition, error)
@@ -291,7 +301,10 @@ export class ReplicaManager {
     this.#appender.workers.close()
   }
 
-  /** The controller may have elected another leader since the partition was looked up. */
+  /**
+   * Whether this broker still leads the partition. The controller may have elected another leader
+   * since it was looked up.
+   */
   #isLed({ key, followers }: Partition): boolean {
     if (this.followers === undefined) return true
     return followers !== undefined && this.followers.get(key) === followers
