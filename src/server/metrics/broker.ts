@@ -4,16 +4,17 @@ import type { BrokerServices } from '../services.ts'
 import type { Metric, Sample } from './text.ts'
 import type { TopicTraffic } from './traffic.ts'
 
-/** What a broker counts besides its services. */
+/** The counters that come from a broker's listeners, and not from its services. */
 export interface BrokerCounts {
   readonly connections: number
-  /** Requests by api since the start. */
+  /** The number of requests since the start, by API name. */
   readonly requests: ReadonlyMap<string, number>
 }
 
 /**
- * The state of a broker as metrics. Names are those that Kafka's metrics get from Prometheus' JMX exporter, and for groups
- * those of kafka_exporter, so that dashboards can stay.
+ * Yields the broker's metrics. They have the names that Prometheus' JMX exporter gives Kafka's
+ * metrics, and those of kafka_exporter for groups, so that existing dashboards keep working.
+ * @param groupIds all groups, or the error that listing them returned
  */
 export function* brokerMetrics(
   services: BrokerServices,
@@ -91,7 +92,8 @@ export function* brokerMetrics(
     type: 'gauge',
     samples: byLog((log) => log.logEndOffset),
   }
-  // While groups are loaded their number is not known.
+  // The group metrics are left out while the coordinator is loading, because the groups are not
+  // known yet.
   if (typeof groupIds !== 'string') yield* groupMetrics(services, groupIds)
 }
 
@@ -99,14 +101,15 @@ function* logSamples(
   { logs }: BrokerServices['logs'],
   value: (log: Log) => number | bigint,
 ): Generator<Sample, void, void> {
-  // A copy: a topic that is deleted and made again meanwhile would be there twice.
+  // Iterate over a copy, because a topic that is deleted and recreated during the scrape would
+  // otherwise appear twice.
   for (const [name, { log }] of [...logs]) {
     const labels = parsePartitionFolder(name)
     if (labels !== undefined && log.isOpen) yield { labels: { ...labels }, value: value(log) }
   }
 }
 
-/** Those of the listed groups. */
+/** Yields the number of the listed groups, their committed offsets and their lag. */
 export function* groupMetrics(
   services: Pick<BrokerServices, 'groups' | 'logs'>,
   listed: readonly string[],
@@ -133,7 +136,11 @@ export function* groupMetrics(
   }
 }
 
-/** @param valueOf gets the high watermark, if the partition is here, and returns undefined for no sample */
+/**
+ * Yields a sample for each committed offset of the listed groups.
+ * @param valueOf computes the sample from the offset and the high watermark, which is undefined if
+ * the partition is on another broker; it returns undefined for no sample
+ */
 function* offsetSamples(
   { groups, logs }: Pick<BrokerServices, 'groups' | 'logs'>,
   listed: readonly string[],

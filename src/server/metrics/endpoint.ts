@@ -11,28 +11,43 @@ import { ProcessMetrics } from './process.ts'
 import { type Metric, metricLines } from './text.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** Lines are put together until they are this long. */
+/** The length of the chunks in which a response is generated and sent. */
 const PIECE_CHARS = 65_536
-/** Their descriptors are of the process's reserve. A further one takes the place of the oldest. */
+/**
+ * The maximum number of connections, whose descriptors come from the process's reserve. A further
+ * connection closes the oldest.
+ */
 const MAX_CONNECTIONS = 16
-/** Each keeps a list of all groups, and its work goes on for a while after its client has left. */
+/**
+ * The maximum number of concurrent scrapes. Each keeps a list of all groups, and its work goes on
+ * for a while after its client has left.
+ */
 const MAX_SCRAPES = 2 * MAX_CONNECTIONS
-/** A slow scrape keeps groups and logs that were deleted meanwhile. A new one ends all slow ones but the newest few. */
+/**
+ * A scrape counts as slow after `afterMs`, and a new scrape ends all slow ones but the newest
+ * `most`. A slow scrape keeps groups and logs in memory that were deleted meanwhile.
+ */
 const SLOW_SCRAPES = { afterMs: 10_000, most: 2 }
-/** Of all that a connection sends. Node's limit for the head of a request is the same. */
+/**
+ * The most bytes that a connection may send in total. This equals Node's limit for the head of a
+ * request.
+ */
 const MAX_REQUEST_BYTES = 16_384
 const END_OF_HEAD = '\r\n\r\n'
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
 type Pieces = Iterable<string> | AsyncIterable<string>
 
-/** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
+/**
+ * An HTTP server for `/metrics`, in Prometheus' text format, and `/health`. It answers one request
+ * per connection.
+ */
 export class MetricsEndpoint {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   readonly #process = new ProcessMetrics()
   readonly #collect: () => Promise<Iterable<Metric>>
-  /** When each began, as `performance.now()`. */
+  /** The scrapes in progress, with their start times as `performance.now()`. */
   readonly #scrapes = new Map<ServerResponse, number>()
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
@@ -85,7 +100,10 @@ export class MetricsEndpoint {
     await closed
   }
 
-  /** Not part of a function that waits, whose frame would keep the scrapes that it has ended. */
+  /**
+   * Registers a scrape, and ends old slow ones. This is not inlined in the async `#answer`, whose
+   * frame would keep the ended scrapes alive.
+   */
   #admit(response: ServerResponse): void {
     const now = performance.now()
     const slow = [...this.#scrapes].filter(([, since]) => now - since > SLOW_SCRAPES.afterMs)
@@ -115,8 +133,8 @@ export class MetricsEndpoint {
 }
 
 /**
- * The socket, of which only the head of the first request can be read. Node would parse megabytes of further requests, or of a
- * body's chunks, in one turn.
+ * Wraps a socket so that only the head of its first request can be read. Node would otherwise parse
+ * megabytes of further requests, or of a body's chunks, without yielding to the event loop.
  */
 function upToFirstHead(socket: Socket): Duplex {
   const limited = new Duplex({
@@ -138,7 +156,10 @@ function upToFirstHead(socket: Socket): Duplex {
   return limited.once('close', () => socket.destroy())
 }
 
-/** Made as they are read, each in a turn of its own: a million offsets of groups with long ids are gigabytes. */
+/**
+ * Generates the response text as the client reads it, each chunk in its own turn of the event loop.
+ * The whole text can be gigabytes, if there are a million offsets of groups with long ids.
+ */
 async function* piecesOf(...all: readonly Iterable<Metric>[]): AsyncGenerator<string> {
   for (const metrics of all) {
     const lines = metricLines(metrics)

@@ -3,12 +3,15 @@ import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../base/platform/system.ts'
 import type { Metric } from './text.ts'
 
-/** The delay is sampled with a timer, whose own time is part of what it measures. */
+/**
+ * The interval of the timer that samples the event loop's delay. Each sample includes this
+ * interval, so it is subtracted.
+ */
 const RESOLUTION_MS = 10
 const NANOSECONDS = 1e9
 const MICROSECONDS = 1e6
 
-/** The process as metrics, under the names that Node programs usually have. */
+/** Collects the metrics of the process, under the names that Node programs usually export. */
 export class ProcessMetrics {
   readonly #delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS })
 
@@ -16,7 +19,9 @@ export class ProcessMetrics {
     this.#delay.enable()
   }
 
-  /** Delays are those since the last call. */
+  /**
+   * Returns the current metrics. The event loop's delays cover the time since the previous call.
+   */
   collect(): readonly Metric[] {
     const gauge = (name: string, help: string, value: number): Metric => {
       return { name, help, type: 'gauge', samples: [{ value: Number.isFinite(value) ? value : 0 }] }

@@ -1,9 +1,15 @@
+/** Defines metrics, and prints them in Prometheus' text format. */
+
 /** A metric with its values, one for each set of labels. */
 export interface Metric {
   readonly name: string
   readonly help: string
   readonly type: 'counter' | 'gauge'
-  /** Read once, between turns of the event loop: many are better made one by one. Undefined only allows a pause. */
+  /**
+   * The values. They are iterated once, possibly over several turns of the event loop, so a long
+   * list should be a generator. An undefined entry prints nothing, and only gives the reader a
+   * chance to pause.
+   */
   readonly samples: Iterable<Sample | undefined>
 }
 
@@ -12,7 +18,7 @@ export interface Sample {
   readonly value: number | bigint
 }
 
-/** The lines of Prometheus' text format, version 0.0.4. */
+/** Yields the lines of Prometheus' text format, version 0.0.4. */
 export function* metricLines(metrics: Iterable<Metric>): Generator<string, void, void> {
   for (const { name, help, type, samples } of metrics) {
     yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`

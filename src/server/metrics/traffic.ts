@@ -1,11 +1,11 @@
-/** What was written to and read from a topic since the start. */
+/** The records and bytes that were written to and read from a topic since the broker started. */
 export interface TopicTraffic {
   messagesIn: number
   bytesIn: number
   bytesOut: number
 }
 
-/** Counts by topic, as Kafka's BrokerTopicMetrics. */
+/** Counts the traffic of each topic, as Kafka's BrokerTopicMetrics does. */
 export class Traffic {
   readonly topics = new Map<string, TopicTraffic>()
 

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 
-/** An IP address as 4 or 16 bytes. */
+/** Converts an IP address to its 4 or 16 bytes. An IPv4-mapped IPv6 address gives 4 bytes. */
 export function addressBytes(address: string): Buffer {
   const v4 = address.replace(/^::ffff:/i, '')
   if (isIP(v4) === 4) return Buffer.from(v4.split('.').map(Number))

@@ -1,3 +1,8 @@
+/**
+ * Wraps the handler function of a Kafka API with the decoding of its requests and the encoding of
+ * its responses. Long work is split into steps, between which it waits in a lane, a queue of the
+ * broker's scheduler (server/scheduling/lanes.ts).
+ */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { Api } from '../../protocol/api-keys.ts'
 import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.ts'
@@ -20,12 +25,15 @@ import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
 import type { ResponsePart } from './whole-response.ts'
 
-/** Enough for the APIs that list groups, members, transactions or configs. */
+/**
+ * The default limit on the array elements of a request. It is enough for the APIs that list groups,
+ * members, transactions or configs.
+ */
 const DEFAULT_MAX_ELEMENTS = 10_000
 
 /**
- * A response above this size is encoded twice, once for its size and again while it is sent, so
- * that dozens of them fit in memory. A handler must therefore return nothing that changes later.
+ * A response above `keptBytes` is encoded twice, once to learn its size and again while it is sent,
+ * so that dozens of them fit in memory. A handler must therefore return nothing that changes later.
  */
 const ENCODING = { keptBytes: 8 * 1024 * 1024 }
 
@@ -34,7 +42,10 @@ export interface ApiSpec<Request, Response> {
   readonly api: Api
   readonly request: Message<Request>
   readonly response: Message<Response>
-  /** The API changes what is on disk, so a read-only broker does not offer it. Produce instead returns an error. */
+  /**
+   * Whether the API changes data on disk, so that a read-only broker does not offer it. Produce is
+   * an exception: it is offered, and returns an error.
+   */
   readonly writes?: boolean
   readonly cost?: RequestCost<Request>
   readonly handle: Handle<Request, Response>
@@ -49,7 +60,10 @@ export interface ApiHandler {
   readonly api: Api
   /** See {@link ApiSpec.writes}. */
   readonly writes: boolean
-  /** A request with more elements in its arrays is rejected as malformed. */
+  /**
+   * The maximum number of elements in a request's arrays. A request with more is rejected as
+   * malformed.
+   */
   readonly maxElements: number
   /** See {@link RequestCost.namesPartitions}. */
   readonly namesPartitions: boolean
@@ -59,7 +73,7 @@ export interface ApiHandler {
   readonly versions: readonly [first: number, last: number]
   /** Decodes the body of a request without handling it. Interceptors use this. */
   readonly read: (reader: ProtocolReader, apiVersion: number) => unknown
-  /** Serves one request. `reader` stands at the start of its body. */
+  /** Serves one request. `reader` is positioned at the start of its body. */
   readonly handle: (
     reader: ProtocolReader,
     context: RequestContext,
@@ -95,7 +109,9 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   }
 }
 
-/** Encodes a short response at once, and a long one in steps. */
+/**
+ * Encodes a short response immediately, and a long one in steps that let other work run in between.
+ */
 function encode<Request, Response>(
   spec: ApiSpec<Request, Response>,
   reply: Reply<Response>,

@@ -1,8 +1,14 @@
 import { performance } from '../../base/platform/timers.ts'
 
-/** When a connection is closed for being idle, stalled or slow. All times are those of `performance.now()`. */
+/**
+ * Decides when a connection is closed for being idle, stalled or slow. All points in time are
+ * values of `performance.now()`.
+ */
 
-/** After a request has waited this long with its socket unread, its wait is ended: a client that left would go unnoticed. */
+/**
+ * How long a request may wait while its socket is not being read. The wait is then ended, because
+ * the broker would not notice if the client had left.
+ */
 const UNWATCHED_MS = 3000
 /** How long a request may still wait after its client has closed its side. A JoinGroup would otherwise stay for minutes. */
 const ABANDONED_MS = 10_000
@@ -16,21 +22,27 @@ export interface ConnectionLimits {
   readonly stalledMs: number
 }
 
-/** What a connection is doing when its timeouts are checked. */
+/** The state of a connection at the moment when its timeouts are checked. */
 export interface Activity {
-  /** A request is being handled, or its response is being sent. */
+  /** Whether a request is being handled, or its response is being sent. */
   readonly isBusy: boolean
   readonly isSending: boolean
-  /** Part of a request has arrived, and it is up to the client to send the rest. */
+  /** Whether part of a request has arrived, and it is up to the client to send the rest. */
   readonly isReceiving: boolean
-  /** The next request waits for memory or for its turn, which is not the client's fault. */
+  /** Whether the next request waits for memory or for its turn, which is not the client's fault. */
   readonly isQueued: boolean
-  /** The client has closed its side, and its request waits for something that may take minutes. */
+  /**
+   * Whether the client has closed its side, while its request waits for something that may take
+   * minutes.
+   */
   readonly isAbandoned: boolean
-  /** The socket is not being read, because enough has been read ahead. */
+  /** Whether the socket is not being read, because enough has been read ahead. */
   readonly isPaused: boolean
   readonly isUnauthenticated: boolean
-  /** An admitted frame is arriving too slowly while its memory is needed: see {@link FrameDeadline}. */
+  /**
+   * Whether an admitted frame is arriving too slowly while its memory is needed. See
+   * {@link FrameDeadline}.
+   */
   readonly isFrameLate: boolean
 }
 
@@ -50,7 +62,10 @@ export class ConnectionTimeouts {
     this.#lastProgressMs = now
   }
 
-  /** @returns `close` to close the connection, `hurry` to end the wait of its request, or undefined */
+  /**
+   * Decides whether a timeout has passed.
+   * @returns `close` to close the connection, `hurry` to end the wait of its request, or undefined
+   */
   check(now: number, activity: Activity): 'close' | 'hurry' | undefined {
     const { isBusy, isSending } = activity
     const isHandling = isBusy && !isSending
@@ -69,7 +84,10 @@ export class ConnectionTimeouts {
 const MIN_BYTES_PER_MS = 8
 /** How far a frame may fall behind that rate. */
 const GRACE_MS = 10_000
-/** The grace of a frame that has waited for admission. It is short, because the client has had time to fill the socket. */
+/**
+ * The minimum grace time of a frame that has waited for admission. It is short, because the client
+ * has had time to fill the socket.
+ */
 const MIN_GRACE_MS = 1000
 /** The limit for a whole frame. With default settings no client waits longer for a response. */
 const MAX_FRAME_MS = 60_000
@@ -82,7 +100,10 @@ export class FrameDeadline {
   #nextBytesAt = 0
   #endAt = 0
 
-  /** Starts the deadline of an admitted frame. @param since when the frame began to wait for admission */
+  /**
+   * Starts the deadline of a frame that the request memory pool has admitted.
+   * @param since when the frame began to wait for admission
+   */
   begin(now: number, since = now): void {
     this.#nextBytesAt = Math.max(since + GRACE_MS, now + MIN_GRACE_MS)
     this.#endAt = now + MAX_FRAME_MS
@@ -92,16 +113,25 @@ export class FrameDeadline {
     this.#nextBytesAt = Math.min(now + GRACE_MS, this.#nextBytesAt + bytes / MIN_BYTES_PER_MS)
   }
 
-  /** @param hasArrived whether the broker has bytes of this connection that it has not decrypted yet */
+  /**
+   * Whether the frame is late.
+   * @param hasArrived whether the broker has bytes of this connection that it has not decrypted yet
+   */
   hasPassed(now: number, hasArrived = false): boolean {
     return now > this.#endAt || (now > this.#nextBytesAt && !hasArrived)
   }
 }
 
 const LOGIN_MS = 30_000
-/** Checks are a second apart. A longer gap means that the broker stood still, and counts only this much. */
+/**
+ * The most time that one check counts. Checks are a second apart, so a longer gap means that the
+ * broker itself was stalled.
+ */
 const MAX_STEP_MS = 2000
-/** A login takes at most five requests. A client that keeps sending more is no longer excused while it waits. */
+/**
+ * A login takes at most five requests. Beyond this number, the time in which a client waits for the
+ * broker counts against it too.
+ */
 const MAX_EXCUSED_REQUESTS = 10
 
 /** The time that a client has to authenticate. Time in which it waits for the broker does not count. */
@@ -114,7 +144,10 @@ export class LoginDeadline {
     this.#requests++
   }
 
-  /** Adds the time since the last call, so it must be called periodically. */
+  /**
+   * Adds the time since the last call, and returns whether the client's time is used up. It must be
+   * called periodically.
+   */
   hasPassed(now: number, waitsForBroker: boolean): boolean {
     const isExcused = waitsForBroker && this.#requests <= MAX_EXCUSED_REQUESTS
     if (!isExcused) this.#usedMs += Math.min(now - (this.#checkedAt ?? now), MAX_STEP_MS)

@@ -1,7 +1,7 @@
 import type { RecordsSlice } from '../../protocol/writer.ts'
 import type { LogSlice } from '../../storage/index.ts'
 
-/** Records of a response, which stay in their file until they are sent. */
+/** Records in a fetch response that stay in their segment file until they are sent. */
 export class FileRecords implements RecordsSlice {
   readonly slice: LogSlice
   #sizeInBytes: number | undefined
@@ -11,8 +11,10 @@ export class FileRecords implements RecordsSlice {
   }
 
   /**
-   * None if the file was closed since it was read, as by retention: the answer for many partitions is written in a later turn. The
-   * client asks again, and learns what has become of them. Once it is written it stays the same.
+   * The size of the records. It is 0 if the file has been closed since the fetch read the log, for
+   * example by retention, which can happen because a response for many partitions is encoded in a
+   * later turn of the event loop. The client then fetches again, and learns what has become of the
+   * records. The value is fixed at its first use.
    */
   get sizeInBytes(): number {
     return (this.#sizeInBytes ??= this.slice.file.isClosed === true ? 0 : this.slice.length)

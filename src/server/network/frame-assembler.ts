@@ -7,9 +7,13 @@ import { frameBuffer, MAX_REUSED_BYTES, recycle } from '../memory/frame-buffers.
 
 const SIZE_BYTES = 4
 
+/** Scratch space into which a frame's size is copied in order to skip it. */
 const skippedSize = zeroedBuffer(SIZE_BYTES)
 
-/** The broker does not accept a frame of this size: it closes the connection without an answer. */
+/**
+ * Thrown for a frame size that the broker does not accept. The connection is closed without a
+ * response.
+ */
 export class InvalidFrameSizeError extends KafkatsError {
   constructor(size: number, maxBytes: number) {
     super(
@@ -23,30 +27,42 @@ export class InvalidFrameSizeError extends KafkatsError {
 }
 
 /**
- * Puts frames together from the chunks of a socket: an int32 size, then that many bytes. Chunks are kept as they come, until
- * the frame is complete or gets its {@link room}.
+ * Assembles request frames from the chunks that a socket delivers. A frame is an int32 size,
+ * followed by that many bytes. Chunks are kept as they arrive, until the frame is complete or
+ * {@link room} gives it a buffer of its own.
+ *
+ * A taken frame may be a view of a chunk, so a chunk returns to the buffer pool only when no frame
+ * in it is in use. The caller reports that with {@link reuse}.
  *
  * Kafka: common/network/NetworkReceive.java
  */
 export class FrameAssembler {
-  /** May be raised, for example after a client has authenticated. */
+  /**
+   * The largest size that is accepted. It may be raised, for example after a client has
+   * authenticated.
+   */
   maxFrameBytes: number
   #chunks: Buffer[] = []
   /** The read position in the first chunk. */
   #start = 0
   /** Which frames in the first chunk may be in use: none, only the one that was taken last, or earlier ones too. */
   #lent: 'none' | 'last' | 'earlier' = 'none'
-  /** The memory that only the frame that was taken last still uses. */
+  /**
+   * The buffer that only the most recently taken frame still uses, which {@link reuse} recycles.
+   */
   #lastMemory: Buffer | undefined
   #bytes = 0
-  /** The frame that has its room: its size and the `filled` bytes are no longer in the chunks. */
+  /**
+   * The frame that {@link room} has given its own buffer. Its size and its first `filled` bytes
+   * have been moved out of the chunks.
+   */
   #joined: { readonly size: number; frame: Buffer; filled: number } | undefined
 
   constructor(maxFrameBytes: number) {
     this.maxFrameBytes = maxFrameBytes
   }
 
-  /** Bytes that were received and not taken yet. */
+  /** The number of bytes that were received and not taken yet. */
   get bytes(): number {
     return this.#bytes
   }
@@ -56,12 +72,15 @@ export class FrameAssembler {
     return this.#joined !== undefined
   }
 
-  /** Each takes memory beside its bytes. */
+  /** The number of buffered chunks, each of which takes memory besides its bytes. */
   get chunkCount(): number {
     return this.#chunks.length
   }
 
-  /** Size of the frame that has begun to arrive; undefined while even its size is incomplete. */
+  /**
+   * The size of the frame that has begun to arrive; undefined until the four bytes of the size are
+   * there.
+   */
   get frameBytes(): number | undefined {
     if (this.#bytes < SIZE_BYTES) return undefined
     if (this.#joined !== undefined) return this.#joined.size
@@ -71,13 +90,13 @@ export class FrameAssembler {
       : (this.#uint16(0) << 16) | this.#uint16(2)
   }
 
-  /** Of the frame that has begun to arrive; 0 before its sixth byte. */
+  /** The API key of the frame that has begun to arrive; 0 until its sixth byte is there. */
   get apiKey(): number {
     const frame = this.#joined?.frame
     return frame === undefined ? this.#uint16(SIZE_BYTES) : ((frame[0] ?? 0) << 8) | (frame[1] ?? 0)
   }
 
-  /** Of all frames that have begun to arrive, as {@link apiKey}. */
+  /** Returns the {@link apiKey} of every frame that has begun to arrive. */
   apiKeys(): number[] {
     const joined = this.#joined
     const keys = joined === undefined ? [] : [this.apiKey]
@@ -89,17 +108,23 @@ export class FrameAssembler {
     return keys
   }
 
-  /** @param chunk belongs to the assembler, which recycles it once no frame in it is in use */
+  /**
+   * Adds received bytes. The assembler takes ownership of `chunk`, and recycles it once no frame in
+   * it is in use.
+   */
   push(chunk: Buffer): void {
-    // The first is mostly taken at once. A later one must not keep much more memory alive than it counts for.
+    // The first chunk is usually consumed immediately. A later one may stay for long, so it is
+    // copied if it would keep much more memory alive than its length.
     const mayStay = this.#chunks.length > 0 && chunk.length < 0.8 * chunk.buffer.byteLength
     this.#chunks.push(mayStay ? lastingCopy(chunk) : chunk)
     this.#bytes += chunk.length
   }
 
   /**
-   * The memory for the next bytes of a frame whose size is known and valid; empty if it is complete. They may be written there
-   * ({@link filled}), or be pushed. A size that was only announced gets {@link MAX_REUSED_BYTES} at most.
+   * Returns the buffer for the next bytes of a frame whose size is known and valid. It is empty if
+   * the frame is complete. The caller may read directly into it and call {@link filled}, or push
+   * chunks as before. A size that was only announced gets at most {@link MAX_REUSED_BYTES}, and the
+   * full size is allocated once that much has arrived.
    */
   room(): Buffer {
     if (this.#joined === undefined) {
@@ -121,7 +146,9 @@ export class FrameAssembler {
     return joined.frame.subarray(joined.filled)
   }
 
-  /** So many bytes were written to the start of the last {@link room}. */
+  /**
+   * Records that `bytes` were written to the start of the buffer that {@link room} last returned.
+   */
   filled(bytes: number): void {
     assert(this.#joined !== undefined && this.#chunks.length === 0, 'the frame has no room')
     this.#joined.filled += bytes
@@ -142,7 +169,8 @@ export class FrameAssembler {
   }
 
   /**
-   * The next frame without its size, which {@link isComplete}. It may share memory with what was pushed.
+   * Removes and returns the next frame, without its size. {@link isComplete} must be true. The
+   * frame may share memory with a pushed chunk.
    */
   take(): Buffer {
     const size = this.isComplete ? this.frameBytes : undefined
@@ -162,14 +190,17 @@ export class FrameAssembler {
     return this.#take(size)
   }
 
-  /** Nothing refers to the frame that was taken last any more, so its memory may hold another. */
+  /**
+   * Declares that nothing refers to the most recently taken frame any more, so that its memory may
+   * be reused.
+   */
   reuse(): void {
     if (this.#lent === 'last') this.#lent = 'none'
     if (this.#lastMemory !== undefined) recycle(this.#lastMemory)
     this.#lastMemory = undefined
   }
 
-  /** Drops everything that was received and not taken. @returns the number of bytes */
+  /** Drops everything that was received and not taken, and returns the number of bytes. */
   drop(): number {
     const bytes = this.#bytes
     this.#chunks = []
@@ -184,7 +215,7 @@ export class FrameAssembler {
     return (this.#byte(at) << 8) | this.#byte(at + 1)
   }
 
-  /** Of the chunks; 0 beyond them. */
+  /** Returns the byte at a distance from the read position in the chunks, or 0 beyond their end. */
   #byte(at: number): number {
     let position = this.#start + at
     for (const chunk of this.#chunks) {
@@ -194,7 +225,10 @@ export class FrameAssembler {
     return 0
   }
 
-  /** The next `length` bytes, which were received: a view if they lie in one chunk. */
+  /**
+   * Takes the next `length` bytes, which must have been received. The result is a view if they lie
+   * in one chunk, and otherwise a copy.
+   */
   #take(length: number): Buffer {
     this.#bytes -= length
     const first = this.#chunks[0]
@@ -204,7 +238,8 @@ export class FrameAssembler {
       if (this.#lent === 'none') this.#lent = 'last'
       if (this.#start === first.length) {
         this.#leave(first)
-        // There is mostly one chunk, and `shift` leaves compiled code.
+        // There is usually one chunk, and `pop` is faster than `shift`, which leaves V8's compiled
+        // code.
         if (this.#chunks.length === 1) this.#chunks.pop()
         else this.#chunks.shift()
       }
@@ -215,7 +250,10 @@ export class FrameAssembler {
     return (this.#lastMemory = joined)
   }
 
-  /** Moves bytes out of the chunks until `target` is full. @returns how many there were */
+  /**
+   * Moves bytes out of the chunks until `target` is full or the chunks are used up, and returns
+   * their number.
+   */
   #copy(target: Buffer): number {
     let at = 0
     let used = 0
@@ -231,7 +269,10 @@ export class FrameAssembler {
     return at
   }
 
-  /** The read position moves to the chunk after this one. */
+  /**
+   * Moves the read position past a chunk, and recycles the chunk unless a taken frame still uses
+   * it.
+   */
   #leave(chunk: Buffer): void {
     if (this.#lent === 'none') recycle(chunk)
     else if (this.#lent === 'last') this.#lastMemory = chunk

@@ -2,10 +2,11 @@ import { type AddressInfo, createServer } from 'node:net'
 import type { Endpoint } from './listener.ts'
 
 /**
- * Resolves if the address can be listened on. It is free again then: a broker that has a directory to open takes it only when
- * it can answer.
+ * Checks that an address can be listened on, by binding it and releasing it again. A broker that
+ * first has to open a log directory thus fails early, but binds the address for good only when it
+ * can answer.
  * @returns the IP address and the port that were bound
- * @throws the system's error of `listen`
+ * @throws the system's error from `listen`
  */
 export async function ensureFree({ host, port }: Endpoint): Promise<Endpoint> {
   const server = createServer()

@@ -25,17 +25,20 @@ export interface Endpoint {
 
 export interface ListenerOptions {
   readonly host: string
-  /** 0 takes a free port. */
+  /** The port to bind, or 0 for any free port. */
   readonly port: number
   /** The address that Metadata returns; the bound address by default. Port 0 means the bound port. */
   readonly advertised?: Endpoint | undefined
   readonly tls?: TlsOptions | undefined
   readonly limits: ConnectionLimits
-  /** Connections above this number are closed at once. */
+  /** The maximum number of connections. Further ones are closed immediately. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
-  /** How many connections each address has; shared by listeners to which the limit applies together. */
+  /**
+   * The number of connections of each client address. Listeners with a common limit share this map.
+   */
   readonly perAddress?: Map<string, number> | undefined
+  /** The memory pool for the requests of all connections. */
   readonly budget: RequestMemoryPool
   /** The limit on the memory of all responses that wait for their clients to read them. */
   readonly maxResponseBytes: number
@@ -46,25 +49,34 @@ export interface ListenerOptions {
   readonly unauthenticatedBudget?: RequestMemoryPool | undefined
   readonly handler: RequestHandler
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
-  /** Called with the reason for each handshake of TLS that fails. */
+  /** Called with the reason for each TLS handshake that fails. */
   readonly onHandshakeFailure?: ((reason: string, address: string | undefined) => void) | undefined
   /** Called if the system fails to accept a connection, or a limit refuses one; the listener continues. */
   readonly onListenerFailure?: ((error: unknown) => void) | undefined
 }
 
-/** The least time between two log messages about connections above a limit. */
+/** The minimum time between two log messages about refused connections. */
 const NOTE_MS = 60_000
+/** The interval of the sweep, which checks every connection for timeouts. */
 const SWEEP_MS = 1000
+/** How many connections a sweep checks before it lets other work run. */
 const SWEPT_AT_ONCE = 200
-/** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
+/**
+ * The number of connections that may wait to be accepted, as far as the system allows. The system
+ * resets those that do not fit.
+ */
 const BACKLOG = 4096
-/** How many bytes all connections together may read ahead with one share each, without admission to the memory pool. */
+/**
+ * The total number of bytes that connections may read ahead without admission to the memory pool.
+ * Each connection gets an equal share.
+ */
 const READ_AHEAD_BYTES = 4 * 1024 * 1024
 /** Each connection may read at least this much ahead, however many there are. */
 const MIN_READ_AHEAD_BYTES = 2048
 
 /**
- * A bound address and its connections.
+ * Accepts connections on a bound address, enforces the connection limits, and checks the
+ * connections for timeouts.
  *
  * Kafka: core/network/SocketServer.scala, Acceptor
  */
@@ -73,7 +85,7 @@ export class Listener {
   readonly #options: ListenerOptions
   readonly #connections = new Set<Connection>()
   readonly #perAddress: Map<string, number>
-  /** Sockets without a TLS session yet, by {@link peerOf}. */
+  /** The sockets whose TLS handshake is not finished, by {@link peerOf}. */
   readonly #handshaking = new Map<string, { socket: Socket; forget: () => void }>()
   readonly #sweeper: NodeJS.Timeout
   readonly #responses: ResponseBudget
@@ -154,7 +166,11 @@ export class Listener {
     clearTimeout(timer)
   }
 
-  /** Counts a socket for its address, or closes it if there are too many. @returns what ends the counting, to be called once */
+  /**
+   * Counts a socket against the connection limits, or closes it if one is reached.
+   * @returns a function that stops counting it and must be called once, or undefined if the socket
+   * was closed
+   */
   #admit(socket: Socket): (() => void) | undefined {
     const { maxConnections, maxConnectionsPerAddress } = this.#options
     const address = socket.remoteAddress
@@ -249,7 +265,9 @@ function addressOf(server: Server): Endpoint {
   return { host: address, port }
 }
 
-/** Identifies a TLS socket and the socket below it among all open ones. */
+/**
+ * Returns a key that a TLS socket shares with its underlying socket, and with no other open socket.
+ */
 function peerOf(socket: Socket): string {
   return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? 0} ${socket.localAddress ?? ''}`
 }

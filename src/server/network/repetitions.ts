@@ -1,11 +1,12 @@
+/**
+ * Drops repeated names from requests whose responses can be much larger than the requests. A few
+ * bytes per name must not make the broker send the same megabytes again and again. Kafka answers
+ * every repetition, but real clients repeat nothing.
+ */
 import { int32Key } from '../../base/collections/safe-key.ts'
 import { mapInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/**
- * For requests whose answers may be much larger than they are: a request of a few bytes a name must not make the broker answer
- * the same megabytes again and again. Kafka answers every repetition of a name; clients do not repeat any.
- * @returns a filter that lets a name pass `most` times
- */
+/** Returns a filter that lets each name pass at most `most` times. */
 export function withoutRepetitions(most = 1): (name: string) => boolean {
   const counts = new Map<string, number>()
   return (name) => {
@@ -15,7 +16,7 @@ export function withoutRepetitions(most = 1): (name: string) => boolean {
   }
 }
 
-/** {@link withoutRepetitions} for the partitions of topics. */
+/** Removes the repeated partitions from a list of topics, even across entries of the same topic. */
 export function* partitionsWithoutRepetitions<
   Topic extends {
     readonly name: string

@@ -1,3 +1,4 @@
+/** The signature of a request handler, and the values that it may return. */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -8,18 +9,22 @@ export const CLOSE_CONNECTION = Symbol('close connection')
 
 export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNECTION
 
-/** A reply that is either there or will come. */
+/** A reply, or a promise of one. */
 export type Replying<Response> = Reply<Response> | Promise<Reply<Response>>
 
 /**
- * Handles a decoded request. If its work grows with the request or with the broker's state, it is
- * a generator: at each `yield` the broker may serve other clients, and it waits for a yielded
- * promise. A generator keeps its request alive, so before a wait of minutes it returns a promise.
+ * Handles a decoded request. If its work grows with the request or with the broker's state, the
+ * handler is a generator: at each `yield` the broker may serve other clients, and it waits for a
+ * yielded promise. A generator keeps its request in memory, so a handler that waits for minutes
+ * returns a promise instead.
  */
 export type Handle<Request, Response> = (
   request: Request,
   context: RequestContext,
 ) => Replying<Response> | Steps<Replying<Response>>
 
-/** Sees a decoded request before its handler does. The handler waits for a returned promise. */
+/**
+ * A callback that sees a decoded request before its handler does. The handler waits for a returned
+ * promise.
+ */
 export type RequestHook = (body: unknown) => Promise<void> | void

@@ -4,7 +4,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { Connection } from './connection.ts'
 import type { Endpoint } from './listener.ts'
 
-/** What is known about the client of a connection. It lives as long as the connection. */
+/** The state of a connection's client, which lives as long as the connection. */
 export interface ClientSession {
   /** The user's name, which is `ANONYMOUS` until the client has authenticated. */
   principal: string
@@ -16,12 +16,12 @@ export interface RequestContext {
   readonly apiVersion: number
   /** The size of the request's frame, without the four bytes that give that size. */
   readonly requestBytes: number
-  /** The client id from the header, shortened by `keptName` if it is very long. */
+  /** The client id from the header, shortened by `truncateLongName` if it is very long. */
   readonly clientId: string | null
   readonly connection: Connection
   readonly schedule: RequestSchedule
   readonly session: ClientSession
-  /** What the client is authorized to do. */
+  /** The operations that the client is authorized to perform. */
   readonly rights: Rights
   /** The address that clients of this listener connect to. */
   readonly advertised: Endpoint

@@ -10,18 +10,20 @@ import type { ClientSession, RequestContext } from './request-context.ts'
 import { keptName } from '../long-names.ts'
 import { ALL_RIGHTS, type Authorizer } from '../security/authorizer.ts'
 
-/** Stands before the handlers, and rejects the requests of clients that have not authenticated. */
+/**
+ * A check before the handlers, which rejects the requests of clients that have not authenticated.
+ */
 export interface RequestGate {
   /**
-   * Answers a raw SASL token, which old clients send without a request header. Returns undefined
-   * for a request.
+   * Answers a raw SASL token, which old clients send without a request header. Returns undefined if
+   * the frame is an ordinary request.
    */
   token(frame: Buffer, connection: Connection, session: ClientSession): Promise<Answer> | undefined
   /** Lets a request pass, or returns a promise that rejects and so closes the connection. */
   admit(context: RequestContext): 'pass' | Promise<never>
 }
 
-/** Takes the requests of some APIs in the place of their handlers, for tests. */
+/** Receives the requests of some APIs in place of their handlers, for tests. */
 export interface RequestInterceptor {
   concerns(apiKey: number): boolean
   handle(
@@ -55,7 +57,7 @@ export class RequestDispatcher {
     options: {
       readonly gate?: RequestGate | undefined
       readonly interceptors?: RequestInterceptor | undefined
-      /** Without an authorizer, every client may do everything. */
+      /** The authorizer. If it is absent, every client may do everything. */
       readonly authorizer?: Authorizer | undefined
     } = {},
   ) {
@@ -108,7 +110,8 @@ export class RequestDispatcher {
     if (this.#interceptors?.concerns(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
-    // Frames would pile up until the next garbage collection, and new memory is slow to fill.
+    // Recycle the frame unless the decoded request may still refer to it. Frames would otherwise
+    // pile up until the next garbage collection, and new memory is slow to fill.
     connection.onRelease(() => {
       if (handler.keepsNoBytes === true || !reader.hasLentBytes) connection.reuseFrame()
     })
@@ -126,8 +129,8 @@ export class RequestDispatcher {
 }
 
 /**
- * Tells a client that is newer than the broker which versions it can use. It then asks again on the
- * same connection.
+ * Tells a client that is newer than the broker which versions of ApiVersions it can use. The client
+ * then asks again on the same connection.
  */
 function unknownVersion({ api, versions }: ApiHandler, correlationId: number): Answer {
   const { chunks } = writeResponse(

@@ -13,12 +13,18 @@ import {
 } from './response.ts'
 import type { ResponsePart } from './whole-response.ts'
 
-/** With TLS, a piece of a response is at most this many times the connection's read-ahead. */
+/**
+ * With TLS, a piece of a response (one write to the socket) is at most this many times the
+ * connection's read-ahead.
+ */
 const TLS_PIECE_READS = 8
 
 /** A response that is ready to be sent. */
 export interface EncodedResponse {
-  /** The frame, beginning with its size. Without a tail this is all of it. */
+  /**
+   * The response's bytes and file ranges, beginning with its size. They are the whole response
+   * unless there is a `tail`.
+   */
   readonly parts: readonly ResponsePart[]
   /** The rest of a very long response, which is encoded while it is sent. */
   readonly tail?: ResponseTail | undefined
@@ -38,12 +44,15 @@ export interface SenderOptions {
 interface Owner {
   readonly socket: Socket
   readonly signal: AbortSignal
-  /** The lane of the request in progress. */
+  /** The scheduler's queue for the request in progress (server/scheduling/lanes.ts). */
   readonly lane: Lane
   close(): void
 }
 
-/** Writes the responses of one connection, and counts one that has to wait against the response budget. */
+/**
+ * Writes the responses of one connection. A response that the socket does not accept immediately is
+ * counted against the `ResponseBudget` until it is sent.
+ */
 export class ResponseSender {
   readonly #owner: Owner
   readonly #options: SenderOptions
@@ -88,7 +97,11 @@ export class ResponseSender {
     return hasProgressed
   }
 
-  /** @returns undefined if the socket has taken everything; otherwise the response counts until {@link forget} */
+  /**
+   * Sends a response.
+   * @returns undefined if the socket has taken everything, and otherwise a promise; the response
+   * then counts against the budget until {@link forget}
+   */
   send(response: EncodedResponse, apiKey: number): Promise<unknown> | undefined {
     const sent = this.#write(response)
     if (sent !== undefined) this.#count(response, apiKey, () => this.#pace.startedAt)
@@ -124,7 +137,7 @@ export class ResponseSender {
     return tail === undefined ? sent : sent.then(() => transferTail(socket, tail, options))
   }
 
-  /** Bytes that `sendfile` sends do not show in the socket's counters. */
+  /** Records progress, because bytes that `sendfile` sends do not show in the socket's counters. */
   readonly #onPiece = (): void => {
     this.#hasSentPiece = true
   }

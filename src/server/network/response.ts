@@ -1,3 +1,12 @@
+/**
+ * Writes responses to sockets. A response consists of parts, which are bytes or ranges of segment
+ * files. A long response is sent in pieces, whose size adapts to the speed of the reader, and long
+ * file ranges are sent with `sendfile`.
+ *
+ * The limits on descriptors and copy memory in this file are shared by all connections of the
+ * process. Under load, each piece waits in the scheduler's queue `LANES.sending`
+ * (server/scheduling/lanes.ts).
+ */
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { performance } from '../../base/platform/timers.ts'
@@ -5,6 +14,7 @@ import { descriptorShares, type OpenFile, transfer } from '../../storage/index.t
 import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
+/** The size of a connection's first piece, below which its pace never falls. */
 const FIRST_PIECE_BYTES = 256 * 1024
 const LAST_PIECE_BYTES = 4 * 1024 * 1024
 /** A reader that takes a piece within this time gets a larger one next. */
@@ -13,10 +23,13 @@ const QUICK_MS = 250
 const PIECE_PARTS = 128
 /** Ranges of files from this size on are sent with `sendfile`. Shorter ones are copied. */
 const SENDFILE_RANGE_BYTES = 65_536
-/** The bytes that all responses share for copying, once the buffers of `whole-response.ts` are taken. */
+/**
+ * The memory that all responses share for copying, once the buffers of
+ * server/network/whole-response.ts are all in use.
+ */
 const COPIED_BYTES = 8 * 1024 * 1024
 const SMALLEST_COPY_BYTES = 4096
-/** The most files that one response holds open. Each may have to be opened first. */
+/** The most files that one response pins. Each may have to be opened first. */
 const MAX_HELD_FILES = 200
 /** About how much memory a part takes besides its bytes. */
 const PART_BYTES = 100
@@ -26,13 +39,16 @@ const PART_BYTES = 100
  */
 const MAX_QUEUED_ANSWERS = 8
 
-/** The responses written to each socket since its queue was last seen empty. */
+/** The number of responses written to each socket since its queue was last seen empty. */
 const queuedAnswers = new WeakMap<Socket, number>()
 /** How many responses are being sent in pieces. */
 let senders = 0
-/** sendfile needs a descriptor of its own for the socket and for each file. These are half of the process's reserve. */
+/**
+ * The descriptors that remain for `sendfile`, which needs its own for the socket and for each file.
+ * The initial value is half of the process's reserve.
+ */
 let freeDescriptors = 64
-/** The files that responses hold open, each with the number of its holders. */
+/** The files that responses have pinned (kept open), each with the number of its pins. */
 const heldFiles = new Map<OpenFile, number>()
 let maxHeldFiles: number | undefined
 
@@ -72,8 +88,8 @@ function writeAndWait(socket: Socket, bytes: Buffer, signal: AbortSignal): Promi
 export class Pace {
   #pieceBytes = FIRST_PIECE_BYTES
   /**
-   * Since when a piece has waited for the client, as `performance.now()`. Undefined if none is
-   * waiting.
+   * The time, as `performance.now()`, since which a piece has waited for the client. Undefined if
+   * none is waiting.
    */
   startedAt: number | undefined
 
@@ -89,8 +105,8 @@ export class Pace {
   }
 
   /**
-   * Notes that the client has read a piece. A piece below the full size does not show that it could
-   * take more.
+   * Records that the client has read a piece, and adapts the size of the next. A piece below the
+   * full size does not show that the client could take more.
    */
   next(bytes: number): void {
     const now = performance.now()
@@ -113,7 +129,10 @@ export interface ResponseTail {
   readonly pieces: Iterable<readonly ResponsePart[]>
 }
 
-/** Encodes and sends as fast as the client reads. Rejects if the pieces do not have the length that was sent. */
+/**
+ * Encodes and sends the tail as fast as the client reads. Rejects if its pieces do not add up to
+ * the length that was announced.
+ */
 export async function transferTail(
   socket: Socket,
   tail: ResponseTail,
@@ -135,8 +154,9 @@ export async function transferTail(
 }
 
 /**
- * Sends a response that has ranges of files: at once if the reader's pace and memory allow it, else in pieces, so that a slow
- * reader makes progress that can be seen.
+ * Sends a response that is long or has file ranges. It is written at once if the reader's pace and
+ * the memory allow it, and otherwise in pieces, so that the progress of a slow reader is visible to
+ * the timeouts.
  */
 export async function transferParts(
   socket: Socket,
@@ -156,7 +176,8 @@ export async function transferParts(
     pace.next(bytes)
     return
   }
-  // Retention, compaction and deletion may close files meanwhile; the promised bytes are sent all the same.
+  // Retention, compaction and deletion may close files meanwhile, but the announced bytes must
+  // still be sent.
   const release = holdFiles(filesOf(parts))
   senders++
   try {
@@ -178,7 +199,10 @@ export async function transferParts(
   }
 }
 
-/** Sends up to `maxBytes` in the cheapest way that descriptors and memory allow. @returns how many the socket has taken */
+/**
+ * Sends up to `maxBytes` in the cheapest way that the free descriptors and memory allow, and
+ * returns how many bytes the socket has taken.
+ */
 async function sendPiece(
   socket: Socket,
   rest: Rest,
@@ -219,8 +243,9 @@ function filesOf(parts: readonly ResponsePart[]): OpenFile[] {
 }
 
 /**
- * Keeps the first {@link MAX_HELD_FILES} good for reading, until the returned function is called. Responses hold a quarter of the
- * logs' descriptors at most. If another file is closed before it is sent, the connection ends, and the client fetches again.
+ * Keeps the first {@link MAX_PINNED_FILES} files readable until the returned function is called.
+ * All responses together pin at most a quarter of the logs' descriptors. If a file that is not
+ * pinned is closed before it is sent, the connection ends, and the client fetches again.
  */
 export function holdFiles(files: Iterable<OpenFile>): () => void {
   const releases: (() => void)[] = []
@@ -253,7 +278,7 @@ function holdIfRoom(file: OpenFile): () => void {
   }
 }
 
-/** What the parts take until they are sent, in bytes. */
+/** Returns the memory, in bytes, that the parts take until they are sent. */
 function memoryOf(parts: readonly ResponsePart[]): number {
   return parts.reduce(
     (sum, part) => sum + PART_BYTES + (part instanceof Uint8Array ? part.length : 0),
@@ -265,25 +290,25 @@ export function lengthOf(parts: readonly ResponsePart[]): number {
   return parts.reduce((sum, part) => sum + part.length, 0)
 }
 
-/** The size of the piece after one that took `elapsedMs`. */
+/** Returns the size of the next piece, after one that took `elapsedMs`. */
 export function nextPieceBytes(pieceBytes: number, elapsedMs: number): number {
   return elapsedMs < QUICK_MS
     ? Math.min(LAST_PIECE_BYTES, pieceBytes * 2)
     : Math.max(FIRST_PIECE_BYTES, pieceBytes / 2)
 }
 
-/** What is left to send of a response. */
+/** A cursor over the unsent bytes of a response. */
 class Rest {
   readonly #parts: readonly ResponsePart[]
   #index = 0
-  /** In that part. */
+  /** The position within the part at `#index`. */
   #at = 0
 
   constructor(parts: readonly ResponsePart[]) {
     this.#parts = parts
   }
 
-  /** The next bytes, in at most {@link PIECE_PARTS} parts. */
+  /** Returns the next bytes, in at most {@link PIECE_PARTS} parts, without consuming them. */
   peek(maxBytes: number): ResponsePart[] {
     const piece: ResponsePart[] = []
     let room = maxBytes
@@ -313,10 +338,13 @@ class Rest {
   }
 }
 
-/** A response with a tail keeps the objects that it is written from, which take about so many times its size. */
+/**
+ * The ratio of memory to size for a response with a tail, which keeps the objects that it is
+ * encoded from.
+ */
 const TAIL_WEIGHT = 4
 
-/** The memory of a response until it is sent. */
+/** Returns the memory, in bytes, that a response takes until it is sent. */
 export function keptBytesOf(
   parts: readonly ResponsePart[],
   tail: ResponseTail | undefined,

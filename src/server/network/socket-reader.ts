@@ -8,11 +8,11 @@ export const CHUNK_BYTES = 65_536
 /** The consumer of a socket's bytes. */
 export interface Receiver {
   /**
-   * Called after each read. Returns the buffer for the next one, or the largest size of the next
+   * Called after each read. Returns the buffer for the next read, or the maximum size of the next
    * chunk.
    */
   readonly room: () => Buffer | number
-  /** Returns the memory for a chunk. By default it is new. */
+  /** Returns the memory for a chunk. By default it is newly allocated. */
   readonly allocate?: (bytes: number) => Buffer
   /** Delivers a chunk, which the receiver may keep. */
   readonly onChunk: (chunk: Buffer) => void
@@ -82,8 +82,9 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
 }
 
 /**
- * Thousands of connections can be reset at once. Node reads no more after an error, so closing them
- * can wait for its turn.
+ * A socket that defers its destruction after a read error to the scheduler
+ * (server/scheduling/lanes.ts). Thousands of connections can be reset at once, and Node reads no
+ * more after an error, so closing them can wait.
  */
 class ClientSocket extends Socket {
   override destroy(error?: NodeJS.ErrnoException): this {

@@ -1,22 +1,30 @@
+/**
+ * Sends a response of up to about a MiB with a single write, by copying its bytes and file ranges
+ * into one of a few reused, page-aligned buffers.
+ */
 import type { Socket } from 'node:net'
 import { alignedMemory, type LogSlice, PAGE_BYTES, shortFileError } from '../../storage/index.ts'
 
-/** A piece of a response: bytes, or a range of a log file that is sent from the file. */
+/** A part of a response: bytes, or a range of a segment file that is sent from the file. */
 export type ResponsePart = Uint8Array | LogSlice
 
 const BUFFER_BYTES = 1024 * 1024 + 64 * 1024
-/** With what a client asks for by default, 1 MiB of a partition, and the response around it. */
+/**
+ * The largest response that fits a buffer. That is enough for the 1 MiB of a partition that a
+ * client asks for by default, and the response around it.
+ */
 export const LARGEST_BYTES = BUFFER_BYTES - PAGE_BYTES
-/** More responses than this at a time are sent in pieces. */
+/** The number of buffers. While all are in use, further responses are sent in pieces. */
 const MAX_BUFFERS = 8
 
 const free: Buffer[] = []
 let made = 0
 
 /**
- * Copies a response with ranges of files into one buffer, and writes it at once. Up to a MiB or so that takes less than any
- * other way: no thread is woken, and the socket is called once.
- * @returns a promise that resolves when the socket has taken it; undefined if it is too large, or no buffer is free
+ * Copies a response with file ranges into one buffer, and writes it at once. Up to about a MiB this
+ * is the cheapest way, because no thread is woken and the socket is called only once.
+ * @returns a promise that resolves when the socket has taken the response; undefined if it is too
+ * large, or no buffer is free
  */
 export function writeWhole(
   socket: Socket,
@@ -48,7 +56,10 @@ function takeBuffer(): Buffer | undefined {
   return Buffer.from(alignedMemory(BUFFER_BYTES), 0, BUFFER_BYTES)
 }
 
-/** Where to begin so that the first range of a file lies in the buffer's pages as it does in the file's. */
+/**
+ * Returns the position in the buffer at which to begin, so that the first file range has the same
+ * alignment to pages in the buffer as in the file.
+ */
 function startOf(parts: readonly ResponsePart[]): number {
   let before = 0
   for (const part of parts) {
@@ -60,7 +71,10 @@ function startOf(parts: readonly ResponsePart[]): number {
   return 0
 }
 
-/** Copies the parts to `buffer`, from `start` on. @throws TransferFailedError if a file is too short */
+/**
+ * Copies the parts to `buffer`, from `start` on.
+ * @throws TransferFailedError if a file is too short
+ */
 export function fill(buffer: Buffer, start: number, parts: readonly ResponsePart[]): void {
   let at = start
   for (const part of parts) {

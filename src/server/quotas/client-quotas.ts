@@ -6,20 +6,26 @@ import type { RequestContext } from '../network/request-context.ts'
 import { type Limit, QuotaLimits } from './limits.ts'
 import { Rate, type Windows } from './rate.ts'
 
-/** Clients whose rates are remembered; the one that was silent for longest is forgotten first. */
+/**
+ * The number of clients whose rates are remembered. The one that was silent for longest is
+ * forgotten first.
+ */
 const MAX_CLIENTS = 10_000
-/** A longer name is remembered by its hash. */
+/**
+ * The longest user name or client id that is stored as it is. A longer one is stored as its hash.
+ */
 const LONGEST_NAME = 200
 const MAX_INT32 = 0x7fffffff
 
-/** Whose request it is, and the connection that has to wait. */
+/** The client that sent a request, and the connection to mute if it is throttled. */
 interface Requester extends Pick<RequestContext, 'clientId'> {
   readonly session: Pick<RequestContext['session'], 'principal'>
   readonly connection: Pick<RequestContext['connection'], 'mute'>
 }
 
 /**
- * One quota of all clients: how much they have used of it, and how long they have to wait. It costs nothing unless one is set.
+ * Enforces one kind of quota for all clients: it measures each client's rate, and throttles those
+ * above their limit. It costs nothing while no quota is set.
  *
  * Kafka: core/server/ClientQuotaManager.scala
  */
@@ -28,7 +34,10 @@ export class ClientQuotaManager {
   readonly #quotas: () => ReadonlyMap<string, ClientQuota>
   readonly #windows: Windows
   readonly #clock: Clock
-  /** What applied to the last request of each connection, and under which quotas. */
+  /**
+   * Caches, for each connection's session, the limit of its last request and the inputs from which
+   * that was found.
+   */
   readonly #last = new WeakMap<
     object,
     {
@@ -38,10 +47,10 @@ export class ClientQuotaManager {
       readonly limit: Limit | undefined
     }
   >()
-  /** By whose requests count together, the last one last. */
+  /** The rate of each user and client id that share a limit, with the most recently used last. */
   readonly #rates = new Map<string, Rate>()
 
-  /** @param options.name such as `producer_byte_rate` */
+  /** @param options.name the quota's key, such as `producer_byte_rate` */
   constructor(options: {
     readonly name: string
     readonly quotas: () => ReadonlyMap<string, ClientQuota>
@@ -59,14 +68,20 @@ export class ClientQuotaManager {
     return this.#limitOf(client) !== undefined
   }
 
-  /** Counts a request that was carried out. @returns for how many milliseconds no other is taken from the connection */
+  /**
+   * Counts a request that was carried out, and mutes the connection if the client is above its
+   * limit.
+   * @returns the throttle time in milliseconds, during which no other request is taken from the
+   * connection
+   */
   charge(client: Requester, value: number): number {
     return this.#record(client, value, { keepsExcess: true })
   }
 
   /**
-   * Counts an answer, unless it would be too much now.
-   * @returns 0, or after how many milliseconds the client may ask again; until then no request is taken from the connection
+   * Counts a response that is about to be sent, unless it would exceed the limit.
+   * @returns 0 if it may be sent, or else the throttle time in milliseconds, during which no
+   * request is taken from the connection
    */
   admit(client: Requester, value: number): number {
     return this.#record(client, value, { keepsExcess: false })
@@ -87,7 +102,10 @@ export class ClientQuotaManager {
     return this.#mute(client, excessMs)
   }
 
-  /** More than this at once makes a client wait whatever it has used before. */
+  /**
+   * Returns the largest amount that a client can use at once. More would throttle it even if it had
+   * used nothing before.
+   */
   mostAtOnce(client: Requester): number {
     const { count, ms } = this.#windows
     const bound = this.#limitOf(client)?.bound ?? Infinity
@@ -95,7 +113,10 @@ export class ClientQuotaManager {
     return Math.min(MAX_INT32, Math.floor((bound * (count - 1) * ms) / 1000)) || 0
   }
 
-  /** The answer is sent at once, with the time in it. Kafka: KIP-219 */
+  /**
+   * Mutes the connection, and returns the throttle time. The response is still sent immediately,
+   * with that time in it. Kafka: KIP-219
+   */
   #mute({ connection }: Requester, excessMs: number): number {
     const ms = Math.min(MAX_INT32, excessMs)
     if (ms > 0) connection.mute(ms, this.#clock)

@@ -1,26 +1,39 @@
+/**
+ * Finds the quota that applies to a client, by Kafka's order of precedence among users, client ids
+ * and their defaults.
+ */
 import { type ClientQuota, quotaKey } from '../../internal-topics/metadata/image.ts'
 
-/** A client as quotas see it. */
+/** The identity by which a client's quota is chosen. */
 export interface QuotaClient {
   readonly user: string
-  /** Empty if the client does not name itself. */
+  /** The client id, which is empty if the client sends none. */
   readonly clientId: string
 }
 
-/** A limit, and whose requests count towards it together: empty where it does not matter. */
+/**
+ * A limit per second, with the user and client id whose requests share it. Either is empty if the
+ * quota does not depend on it.
+ */
 export interface Limit extends QuotaClient {
   readonly bound: number
 }
 
-/** A name, null for the default of all names, undefined if the entity has no such part. */
+/**
+ * One part of a quota entity: a name, null for the default, or undefined if the entity has no such
+ * part.
+ */
 type Name = string | null | undefined
 
-/** The values of one quota, such as `producer_byte_rate`, by user and client id. It looks at no more entities than may apply. */
+/**
+ * Looks up the values of one quota, such as `producer_byte_rate`, by user and client id. It reads
+ * only the entities that could apply, and never scans all.
+ */
 export class QuotaLimits {
   readonly #quotas: ReadonlyMap<string, ClientQuota>
   readonly #name: string
 
-  /** @param quotas by `quotaKey` */
+  /** @param quotas all client quotas, by `quotaKey` */
   constructor(quotas: ReadonlyMap<string, ClientQuota>, name: string) {
     this.#quotas = quotas
     this.#name = name
@@ -33,7 +46,10 @@ export class QuotaLimits {
     return this.#quotas.get(quotaKey(entity))?.values.get(this.#name)
   }
 
-  /** The most specific one that applies. Kafka: core/server/ClientQuotaManager.scala, DefaultQuotaCallback */
+  /**
+   * Returns the most specific limit that applies, or undefined if none does. Kafka:
+   * core/server/ClientQuotaManager.scala, DefaultQuotaCallback
+   */
   of({ user, clientId }: QuotaClient): Limit | undefined {
     const clients: readonly Name[] = clientId === '' ? [undefined] : [clientId, null, undefined]
     for (const userName of [user, null, undefined]) {

@@ -1,4 +1,7 @@
-/** The windows that a rate is measured over: `count` of them, the current one included. */
+/**
+ * The windows that a rate is measured over: `count` of them, including the current one, each `ms`
+ * long.
+ */
 export interface Windows {
   readonly count: number
   readonly ms: number
@@ -11,13 +14,17 @@ interface Sample {
 }
 
 /**
- * What was recorded in the last windows, by the time that they span.
+ * Measures a client's rate for a quota, as the sum of the values in the last windows divided by the
+ * time that they span.
  *
  * Kafka: common/metrics/stats/Rate.java, SampledStat.java, WindowedSum.java
  */
 export class Rate {
   readonly #windows: Windows
-  /** A ring; one more than there are windows, because the oldest may have begun before the first of them. */
+  /**
+   * A ring of samples. It has one more than there are windows, because the oldest sample may have
+   * begun before the first window.
+   */
   readonly #samples: Sample[] = []
   #current = 0
 
@@ -33,7 +40,10 @@ export class Rate {
     sample.lastMs = now
   }
 
-  /** How long to wait until the rate is back at `bound` a second, if nothing is recorded meanwhile; 0 if it is not above. */
+  /**
+   * Returns how long the client must wait, using nothing, until its rate is back at `bound` per
+   * second. Returns 0 if the rate is not above that.
+   */
   excessMs(bound: number, now: number): number {
     const spanMs = this.#spanMs(now)
     const rate = this.#samples.reduce((total, { sum }) => total + sum, 0) / (spanMs / 1000)
@@ -49,7 +59,11 @@ export class Rate {
     return added
   }
 
-  /** At least all complete windows and what has passed of the current one, so that a first burst is not taken for a rate. */
+  /**
+   * Resets expired samples, and returns the time to divide by. That is at least all complete
+   * windows plus the elapsed part of the current one, so that a first burst is not taken for a
+   * sustained rate.
+   */
   #spanMs(now: number): number {
     const { count, ms } = this.#windows
     for (const sample of this.#samples) {

@@ -7,13 +7,15 @@ import type { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { runInBackground } from './background.ts'
 
 const MAX_TIMER_MS = 0x7fffffff
+/** The intervals of the tasks that have no setting. */
 const DELETED_FOLDERS_MS = 1000
 const FAILED_LOGS_MS = 2000
 const SNAPSHOTS_MS = 500
 
 /**
- * Periodic tasks of a broker: retention, compaction, flushes, checkpoints, and the removal of what was
- * deleted.
+ * Runs the periodic tasks of a broker: retention, compaction, flushes, checkpoints, producer
+ * expiry, the reopening of failed logs, the removal of deleted directories, and metadata snapshots.
+ * A read-only broker runs none.
  *
  * Kafka: core/log/LogManager.scala, startup
  */
@@ -31,13 +33,16 @@ export class BackgroundWork {
     readonly logs: BrokerLogs
     readonly config: BrokerConfig
     readonly readOnly: boolean
-    /** For the compaction of large batches. */
+    /** The codecs with which compaction handles large batches. */
     readonly codecs?: BatchCodecs
-    /** Opens again what failed on disk, or leaves it to others. */
+    /**
+     * Returns the work of reopening the logs that failed on disk, or undefined if there is none for
+     * this class to run.
+     */
     readonly reopenFailed: () => Steps<void> | undefined
-    /** Of a broker that writes its own metadata log. */
+    /** The snapshot writer, if the broker writes its own metadata log. */
     readonly snapshots?: MetadataSnapshots | undefined
-    /** Told what failed; the task is tried again at its next time. */
+    /** Called when a task fails. The task runs again at its next scheduled time. */
     readonly onFailure?: ((task: string, error: unknown) => void) | undefined
   }): BackgroundWork {
     const { logs, config } = options
@@ -49,7 +54,7 @@ export class BackgroundWork {
       run: () => unknown,
       firstMs?: number,
     ): void =>
-      // They are for all logs.
+      // These tasks cover all logs, so they are skipped while some logs have yet to be opened.
       work.#every(
         config.number(setting),
         task,
@@ -92,16 +97,19 @@ export class BackgroundWork {
     return work
   }
 
-  /** Resolves when no other thread works for it any more. */
+  /** Stops all tasks, and resolves when the thread that writes snapshots has ended. */
   async stop(): Promise<void> {
     this.#isStopped = true
     for (const timer of this.#timers) clearInterval(timer)
     await this.#snapshots?.close()
   }
 
-  /** @param firstMs the time until the first run */
+  /**
+   * Runs a task periodically, and skips a run while the previous one is unfinished.
+   * @param firstMs the time until the first run
+   */
   #every(intervalMs: number, task: string, run: () => unknown, firstMs = intervalMs): void {
-    // Kafka's "never" is a number of milliseconds that no timer takes.
+    // Kafka writes "never" as a number of milliseconds that is too large for Node's timers.
     if (intervalMs > MAX_TIMER_MS || firstMs > MAX_TIMER_MS) return
     let isRunning = false
     const once = async (): Promise<void> => {

@@ -1,10 +1,16 @@
+/**
+ * Runs the broker's work that no request is waiting for. The work is a generator, and at each
+ * `yield` it may wait in a lane, which is one of the scheduler's queues
+ * (server/scheduling/lanes.ts), so that requests go on being served.
+ */
 import { inLaterTurn, runSteps } from '../../base/concurrency/run-steps.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerLogs } from '../../storage/index.ts'
 import { LANES } from './lanes.ts'
 
 /**
- * Runs work that no request is waiting for. Unlike a request, it starts in a later turn.
+ * Runs a generator in the background. Unlike a request, it never starts before a later turn of the
+ * event loop.
  * @param isStopped checked before each step; once it is true, the remaining steps are dropped
  */
 export function runInBackground(

@@ -2,20 +2,24 @@ import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { clearTimeout, performance, setTimeout, wallClockMs } from '../../base/platform/timers.ts'
 import { LANES } from './lanes.ts'
 
-/** The time that coordinators go by: a parameter, so that tests need not wait. */
+/**
+ * A source of time and timers. The coordinators and quotas take it as a parameter, so that tests
+ * need not wait.
+ */
 export interface Clock {
-  /** Milliseconds since 1970. */
+  /** Returns the time in milliseconds since 1970. */
   now(): number
   /**
-   * Runs once, after so many milliseconds; the function that is returned takes it back.
-   * @param lane where it waits for its turn, if not with all other timers
+   * Calls `run` once after `delayMs`, and returns a function that cancels the call.
+   * @param lane the scheduler's queue in which the due call waits (server/scheduling/lanes.ts); by
+   * default that of all timers
    */
   after(delayMs: number, run: () => void, lane?: Lane): () => void
 }
 
 const MAX_DELAY_MS = 0x7fffffff
 
-/** The machine's time. It keeps no process alive. */
+/** The system's wall clock. Its timers do not keep the process alive. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => wallClockMs(),
   after: (delayMs, run, lane = LANES.timers) => {
@@ -27,19 +31,23 @@ export const SYSTEM_CLOCK: Clock = {
     timer.unref()
     return () => {
       isWanted = false
-      // Node has a list for each delay. That of a timer without a reference would stay until it is due.
+      // Node keeps a list of timers for each delay. Without `ref`, the list of an unreferenced
+      // timer would stay until it is due.
       clearTimeout(timer.ref())
     }
   },
 }
 
-/** The same, but a clock that is set anew does not change it: for rates and waits. */
+/** A monotonic clock for rates and waits, which does not jump when the system's time is set. */
 export const STEADY_CLOCK: Clock = {
   now: () => Math.floor(performance.timeOrigin + performance.now()),
   after: (...timer) => SYSTEM_CLOCK.after(...timer),
 }
 
-/** A clock whose timers report what they throw: nobody else catches it, and it must not end the process. */
+/**
+ * Wraps a clock so that errors thrown by its timers go to `onFailure`. Nothing else would catch
+ * them, and they must not end the process.
+ */
 export function guarded(clock: Clock, onFailure: (error: unknown) => void): Clock {
   return {
     now: () => clock.now(),
@@ -91,7 +99,10 @@ export class RestartableTimer {
     })
   }
 
-  /** Runs `step` in one later turn after the other, until it returns false or the timer is stopped. */
+  /**
+   * Calls `step` once in each later turn of the event loop, until it returns false or the timer is
+   * stopped.
+   */
   repeat(step: () => boolean): void {
     this.start(0, () => {
       if (step()) this.repeat(step)

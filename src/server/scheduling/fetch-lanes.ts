@@ -1,3 +1,8 @@
+/**
+ * Chooses the lanes in which a fetch waits for the event loop. A lane is one of the scheduler's
+ * queues, which all get equal time (server/scheduling/lanes.ts). Fetches of logs that are slow to
+ * read get their own lane, so that they do not delay the others.
+ */
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import type { Log } from '../../storage/index.ts'
 import type { Fetch } from '../replicas/fetch-reader.ts'
@@ -8,8 +13,8 @@ import { FEW_ELEMENTS } from './request-cost.ts'
 import type { RequestSchedule } from './request-schedule.ts'
 import { RoundRobin } from './round-robin.ts'
 
-// Slow logs take turns in their lane. A pause of the process can make a healthy log look slow, and
-// its consumers must not then queue behind all those of a log that really is.
+// Slow logs take turns within their lane. A pause of the process can make a healthy log look slow,
+// and its consumers must not then queue behind all those of a log that really is.
 const SLOW_ARRIVALS = new RoundRobin((work) => LANES.slowReads.admit(work))
 const SLOW_RETRIES = new RoundRobin((work) => LANES.slowReads.defer(work))
 
@@ -60,7 +65,11 @@ export function waitLanesOf(
   }
 }
 
-/** Large fetches have lanes of their own, and followers are exempt. A single node has no followers, whatever a client claims. */
+/**
+ * Returns a log of the fetch that has recently been slow to read, if any. Large fetches are exempt
+ * because they have their own lanes, and so are followers. A single node has no followers, whatever
+ * a client claims.
+ */
 function slowLogOf(replicas: ReplicaManager, { parts, follower }: Fetch): Log | undefined {
   if (parts.length > FEW_ELEMENTS) return undefined
   if (follower !== undefined && replicas.followers !== undefined) return undefined

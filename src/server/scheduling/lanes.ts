@@ -1,11 +1,13 @@
 /**
- * Every lane of the broker, and what waits in it.
+ * Declares every lane of the broker. A lane is a queue of one kind of work that waits for the event
+ * loop.
  *
  * The broker has one event loop where Kafka has pools of threads. When the loop is busy, work waits
- * in a lane, and all lanes that have work get equal time (`base/concurrency/scheduler.ts`). A flood of
- * one kind of work therefore delays only its own kind. Add a lane when thousands of items of a new
- * kind can become ready at once; `test/tidy.test.ts` allows no other file of the broker to create
- * one. The engine has one more, for appends that have waited for the disk (`base/concurrency/serial-queue.ts`).
+ * in a lane, and all lanes that have work get equal time (base/concurrency/scheduler.ts). A flood
+ * of one kind of work therefore delays only its own kind. Add a lane when thousands of items of a
+ * new kind can become ready at once; test/tidy.test.ts allows no other file of the broker to create
+ * one. The engine has one more, for appends that have waited for the disk
+ * (base/concurrency/serial-queue.ts).
  */
 import { type Lane, SCHEDULER } from '../../base/concurrency/scheduler.ts'
 import type { Api } from '../../protocol/api-keys.ts'
@@ -34,7 +36,10 @@ export const LANES = {
   handshakes: SCHEDULER.lane('handshakes'),
   /** Decryption of reads below 1 KiB, so that a heartbeat does not wait behind producers' batches. */
   shortDecryptions: SCHEDULER.lane('short decryptions'),
-  /** The same for connections that had been silent, so that many waking together do not delay active ones. */
+  /**
+   * Decryption of short reads on connections that had been silent, so that many waking together do
+   * not delay active ones.
+   */
   wakingDecryptions: SCHEDULER.lane('waking decryptions'),
   /** Decryption of longer reads, which are mostly produce requests. */
   longDecryptions: SCHEDULER.lane('long decryptions'),
@@ -45,7 +50,7 @@ export const LANES = {
   /** Responses to failed logins, after `connection.failed.authentication.delay.ms`. */
   failedLogins: SCHEDULER.lane('failed logins'),
 
-  // Delayed requests. `fetch-lanes.ts` chooses the lanes of a fetch.
+  // Delayed requests. server/scheduling/fetch-lanes.ts chooses the lanes of a fetch.
 
   /** Attempts to complete delayed operations that have no lane of their own, such as acks=all. */
   purgatory: SCHEDULER.lane('purgatory'),
@@ -97,18 +102,23 @@ function waitingFetchLanes(kind: string): Record<'retries' | 'sizes' | 'expiries
   }
 }
 
-// Requests. Each API has three families of lanes, among which `request-admission.ts` chooses.
+// Requests. Each API has three families of lanes, among which
+// server/scheduling/request-admission.ts chooses.
 
-/** Keys from here on belong to no API of Kafka, and share a lane. */
+/**
+ * The number of API keys with separate lanes. Higher keys belong to no API of Kafka, and share a
+ * lane.
+ */
 const API_KEYS = 128
 
 /**
- * The lane in which a request starts, and in which its later steps and its response wait. Requests
- * of one API share it if they are in the same size class: below 256 bytes, 2 KiB, 16 KiB, 128 KiB,
- * or larger. Those with more than 100 elements move on to its `large` lane.
+ * Returns the lane in which a request starts, and in which its later steps and its response wait.
+ * Requests of one API share a lane if they are in the same size class: below 256 bytes, 2 KiB, 16
+ * KiB, 128 KiB, or larger. A request with more than 100 elements moves on to that lane's `large`
+ * lane.
  *
  * @param isFirst whether this is the connection's first request of the API. First requests have
- *   separate lanes, so that many clients connecting at once do not delay established ones.
+ * separate lanes, so that many clients connecting at once do not delay established ones.
  */
 export function requestLane(apiKey: number, bytes: number, isFirst = false): Lane {
   let size = 0
@@ -116,12 +126,18 @@ export function requestLane(apiKey: number, bytes: number, isFirst = false): Lan
   return SCHEDULER.lane((2 * size + Number(isFirst)) * API_KEYS + Math.min(apiKey, API_KEYS - 1))
 }
 
-/** Requests that are short but expensive, such as a search by timestamp: see `RequestCost.takesLong`. */
+/**
+ * Returns an API's lane for requests that are short but expensive, such as a search by timestamp.
+ * See `RequestCost.takesLong`.
+ */
 export function longRequestLane({ name }: Api): Lane {
   return SCHEDULER.lane(`long ${name}`)
 }
 
-/** Requests that list all topics, groups or the like, one at a time: see `RequestCost.listsAll`. */
+/**
+ * Returns an API's lane for requests that list all topics, groups or the like, which runs one at a
+ * time. See `RequestCost.listsAll`.
+ */
 export function listingLane({ name }: Api): Lane {
   return SCHEDULER.lane(`lists of ${name}`, { maxBegun: 1 })
 }

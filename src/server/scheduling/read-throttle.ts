@@ -1,10 +1,13 @@
 import { performance, setImmediate } from '../../base/platform/timers.ts'
 
-/** libuv polls for 1,024 ready sockets at a time, and polls again at once if it gets that many. */
+/**
+ * The number of sockets read in one turn of the event loop at which throttling begins. libuv polls
+ * for 1,024 ready sockets at a time, and polls again at once if it gets that many.
+ */
 const SOCKETS_PER_TURN = 1000
-/** How many held sockets are released in each later turn. */
+/** How many suspended sockets are released in each later turn. */
 const RELEASED_PER_TURN = 250
-/** A socket that was read this recently belongs to an active client, and is never held. */
+/** A socket that was read this recently belongs to an active client, and is never suspended. */
 const ACTIVE_MS = 50
 
 /** A socket as {@link ReadThrottle} sees it. */
@@ -17,8 +20,8 @@ export interface ThrottledSocket {
 }
 
 /**
- * Spreads the reads over several turns when thousands of sockets become ready together. Node would
- * read them all, at about 15 µs each, before it does anything else.
+ * Spreads the reads over several turns of the event loop when thousands of sockets become ready
+ * together. Node would read them all, at about 15 µs each, before it does anything else.
  */
 export class ReadThrottle {
   readonly #now: () => number
@@ -29,7 +32,7 @@ export class ReadThrottle {
   #turnMs: number | undefined
   #count = 0
 
-  /** @param now a clock in ms */
+  /** @param now returns the time in milliseconds */
   constructor(now: () => number = () => performance.now()) {
     this.#now = now
   }
@@ -43,6 +46,10 @@ export class ReadThrottle {
     this.#held.delete(socket)
   }
 
+  /**
+   * Records a read. Once too many sockets have been read in this turn, it suspends all that were
+   * not recently active.
+   */
   noteRead(socket: ThrottledSocket): void {
     const now = this.#now()
     const turnMs = this.#turnMs ?? this.#beginTurn(now)

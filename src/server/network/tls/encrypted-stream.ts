@@ -8,20 +8,35 @@ import { readSocket } from '../socket-reader.ts'
 import { type Lane, SCHEDULER } from '../../../base/concurrency/scheduler.ts'
 import { LANES } from '../../scheduling/lanes.ts'
 
-/** A piece with more is not what producers and consumers send, and takes longer. */
+/**
+ * The most TLS records in an ordinary piece. Producers and consumers do not send pieces with more,
+ * which take longer to decrypt and get their own lane.
+ */
 const FEW_RECORDS = 5
-/** A read of less is a small request, which does not wait behind those of producers. */
+/**
+ * A read below this size counts as a small request, which does not wait behind the reads of
+ * producers.
+ */
 const SHORT_BYTES = 1024
 /**
  * After this much silence, a connection's next short read is decrypted in a separate lane, so that
  * many clients waking together do not delay active ones. Idle consumers fetch twice in this time.
  */
 const QUIET_MS = 1000
-/** After a client's `close_notify` TLS drops all that follows, without an error. */
+/**
+ * The most bytes that a client may send during the handshake. A limit is needed because, after a
+ * client's `close_notify`, TLS drops all that follows without an error.
+ */
 const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
-/** Of a piece of a handshake: no new one begins while pieces wait. */
+/**
+ * The minimum size that a piece of a handshake counts for. This bounds the number of pieces,
+ * because no new handshake begins while pieces wait.
+ */
 const LEAST_COUNTED_BYTES = 512
-/** About the time of the next read of a socket. */
+/**
+ * The approximate duration of the socket's next read, which is charged to the scheduler's time
+ * slice.
+ */
 const READ_MS = 0.05
 
 const NOTHING = Buffer.alloc(0)
@@ -29,40 +44,54 @@ const NOTHING = Buffer.alloc(0)
 type Done = (error?: Error | null) => void
 
 interface Options {
-  /** How much may be read at a time. */
+  /** Returns how many bytes may be read at a time. */
   readonly readAheadBytes: () => number
   readonly budget: HelloBudget
-  /** The client's first message is there, and waits for {@link EncryptedStream.begin}. */
+  /**
+   * Called when the ClientHello has arrived completely. It then waits for
+   * {@link EncryptedStream.begin}.
+   */
   readonly onHello: () => void
-  /** The client has passed a limit, and is closed. */
+  /** Called when the client has exceeded a limit, just before its connection is closed. */
   readonly onRefusal: (reason: string, address: string | undefined) => void
 }
 
 /**
- * Lies between a socket and its TLS, and passes on what arrives when it is its turn. TLS on the socket itself works off all that
- * has arrived on all sockets before the event loop goes on, and a client chooses what that costs.
+ * A stream between a client's socket and Node's TLS, which controls when received bytes are
+ * decrypted. TLS directly on the socket would process everything that has arrived on all sockets
+ * before the event loop goes on, and a client could choose how much that costs.
+ *
+ * The stream cuts the received bytes into small pieces (server/network/tls/pieces.ts). When the
+ * event loop is busy, each piece waits in a lane, which is one of the scheduler's queues
+ * (server/scheduling/lanes.ts).
  */
 export class EncryptedStream extends Duplex {
   readonly #socket: Socket
   readonly #options: Options
-  /** Undefined during the handshake. */
+  /** The TLS socket above this stream; undefined during the handshake. */
   #reader: TLSSocket | undefined
-  /** Was read, and not passed on. */
+  /** The bytes that were read and not yet passed to TLS. */
   #rest: Buffer = NOTHING
   readonly #cutter = new PieceCutter()
-  /** At the start of the rest, while it waits for its turn. */
+  /** The piece at the start of `#rest`, while it waits for its turn. */
   #piece: Piece | undefined
+  /**
+   * - `greeting`: the ClientHello is still arriving.
+   * - `queued`: the ClientHello is complete, and waits for {@link begin}.
+   * - `begun`: bytes are passed to TLS.
+   * - `refused`: the client has exceeded a limit.
+   */
   #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
   #handshakeBytes = 0
   #lane: Lane = LANES.handshakes
-  /** Of the last read after the handshake. */
+  /** The time of the last read after the handshake. */
   #readAtMs = -Infinity
   #isWaiting = false
   #hasEnded = false
-  /** Until the server has accepted a hello. */
+  /** Checks the sizes of the client's hellos; undefined once the server has accepted one. */
   #hellos: HelloSizes | undefined = new HelloSizes()
 
-  /** @param accepted nothing was read from it */
+  /** @param accepted a socket from which nothing has been read */
   constructor(accepted: Socket, options: Options) {
     super({ allowHalfOpen: true })
     this.#options = options
@@ -81,7 +110,7 @@ export class EncryptedStream extends Duplex {
     accepted.on('close', () => this.destroy())
   }
 
-  /** Passes on the first message. @returns false if the client has left, or is refused */
+  /** Passes the ClientHello to TLS. Returns false if the client has left or has been refused. */
   begin(): boolean {
     if (this.#hasEnded || this.#stage === 'refused') return false
     this.#stage = 'begun'
@@ -89,7 +118,10 @@ export class EncryptedStream extends Duplex {
     return this.readableLength > 0 && !this.destroyed
   }
 
-  /** Connects a TLS socket that was made of such a stream with it, after the handshake. It gets the client's address. */
+  /**
+   * Links a TLS socket to the `EncryptedStream` below it once the handshake is done, and gives it
+   * the client's address.
+   */
   static secured(reader: TLSSocket): TLSSocket {
     const stream = streamBelow(reader)
     if (stream === undefined) return reader.destroy()
@@ -100,17 +132,21 @@ export class EncryptedStream extends Duplex {
       Object.defineProperty(reader, name, { value: stream.#socket[name] })
     }
     avoidAssertions(reader, stream)
-    // What it has kept comes first, and may pause it again.
+    // Wait a tick, because the TLS socket first delivers its buffered data, which may pause it
+    // again.
     return reader.on('resume', () => nextTick(() => stream.#passOn()))
   }
 
-  /** The socket below a TLS socket that was made of such a stream; undefined once that is closed. */
+  /**
+   * Returns the TCP socket below a TLS socket that runs on an `EncryptedStream`, or undefined once
+   * the TLS socket is closed.
+   */
   static socketBelow(reader: TLSSocket): Socket | undefined {
     const stream = streamBelow(reader)
     return stream && stream.#socket
   }
 
-  /** Whether something has arrived for a socket, and waits for its turn to be decrypted. */
+  /** Whether bytes have arrived for a socket, and wait for their turn to be decrypted. */
   static holdsBack(socket: Socket): boolean {
     const stream = 'encrypted' in socket ? streamBelow(socket as TLSSocket) : undefined
     return stream !== undefined && stream.#isWaiting
@@ -130,7 +166,10 @@ export class EncryptedStream extends Duplex {
     else this.#lookInTurn()
   }
 
-  /** Thousands may send their hellos, or more behind them, byte by byte. */
+  /**
+   * Checks for a complete ClientHello, in a later turn if the event loop is busy. Thousands of
+   * clients may send their hellos, or data behind them, byte by byte.
+   */
   #lookInTurn(): void {
     if (LANES.hellos.canContinue()) return this.#lookForHello()
     this.#socket.pause()
@@ -151,7 +190,10 @@ export class EncryptedStream extends Duplex {
     this.#options.onHello()
   }
 
-  /** Counts a piece of the handshake. @returns the limit that it passes, if any */
+  /**
+   * Counts a piece of the handshake against the limits, and returns the reason for refusing the
+   * client if it exceeds one.
+   */
   #count(piece: Buffer): string | undefined {
     this.#handshakeBytes += Math.max(piece.length, LEAST_COUNTED_BYTES)
     if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return 'handshake too long'
@@ -171,6 +213,10 @@ export class EncryptedStream extends Duplex {
     })
   }
 
+  /**
+   * Passes pieces to TLS for as long as their lane may run. `isDue` says that the first piece's
+   * turn has come.
+   */
   #passOn({ isDue } = { isDue: false }): void {
     if (this.#stage !== 'begun') return
     // A paused reader would keep a buffer for each record, which may hold one byte.
@@ -207,7 +253,7 @@ export class EncryptedStream extends Duplex {
   }
 
   override _read(): void {
-    // Pieces come in their turns.
+    // There is nothing to do here, because `#passOn` pushes each piece in its turn.
   }
 
   override _writev(chunks: readonly { readonly chunk: Buffer }[], done: Done): void {
@@ -236,8 +282,9 @@ function streamBelow(reader: TLSSocket): EncryptedStream | undefined {
 }
 
 /**
- * On a stream that is no socket, Node fails an assertion, and with it the process, if a client makes TLS send an alert during an empty
- * write or during the end. So neither reaches TLS, and the connection ends without `close_notify`.
+ * Works around an assertion in Node that ends the process. On a stream that is not a socket, it
+ * fails if a client makes TLS send an alert during an empty write or during `end`. This keeps both
+ * from reaching TLS, so the connection ends without `close_notify`.
  */
 function avoidAssertions(socket: TLSSocket, below: Duplex): void {
   const write = socket._write.bind(socket)

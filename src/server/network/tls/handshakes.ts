@@ -15,14 +15,21 @@ import { LANES } from '../../scheduling/lanes.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
-/** Each takes 50 KB. A further one takes the place of the oldest, which has had seconds to answer. */
+/**
+ * The maximum number of handshakes in progress, each of which takes 50 KB. A further one closes the
+ * oldest, whose client has had seconds to answer.
+ */
 const MAX_BEGUN = 3000
 
-/** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
+/**
+ * Node's default ciphers, without RSA key exchange. That would let a client trigger a second
+ * private-key operation outside its scheduled turn, and it has no forward secrecy either.
+ */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
 /**
- * For the exchange of keys. Before version 3.5 OpenSSL also lets a client choose ffdhe8192, which takes a quarter of a second. Later
- * versions have no such group, and better ones than these.
+ * The groups for key exchange. OpenSSL before 3.5 would also let a client choose ffdhe8192, which
+ * takes a quarter of a second. Later versions do not offer that group, and have better ones than
+ * these.
  */
 const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
 
@@ -36,14 +43,17 @@ export const TLS_DEFAULTS: TlsOptions = {
 type OnFailure = (reason: string, address: string | undefined) => void
 
 /**
- * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
- * milliseconds, and a crowd of clients would hold up all others.
+ * Starts the TLS handshakes of a listener, one per turn of the event loop. Signing with a
+ * certificate's key takes milliseconds, so a crowd of new clients would otherwise delay all others.
  */
 export class Handshakes {
   readonly #server: Server
   readonly #onFailure: OnFailure
   readonly #budget = new HelloBudget()
-  /** Not in the lane, which would keep those that have left and count for no limit. */
+  /**
+   * The clients whose ClientHello waits for its turn. They are kept here and not in the scheduler's
+   * queue, which would also keep clients that have left and count against no limit.
+   */
   readonly #waiting = new Set<EncryptedStream>()
   readonly #begun = new Set<EncryptedStream>()
   readonly #mostBegun: number
@@ -55,13 +65,15 @@ export class Handshakes {
     const [oldest] = this.#begun.add(stream)
     if (this.#begun.size > this.#mostBegun) oldest?.destroy()
     this.#server.emit('connection', stream)
-    // The rest of the handshake follows when the client answers.
+    // Use up the time slice, so that no other handshake starts in this turn. The rest of this one
+    // follows when the client answers.
     SCHEDULER.charge(TIME_SLICE_MS)
   }
 
   /**
-   * @param accept receives each client with a TLS session
-   * @param onFailure called with OpenSSL's reason, or the limit that was passed; not for clients that only leave, such as checks of the port
+   * @param accept receives each client that has completed its handshake
+   * @param onFailure called with OpenSSL's reason, or with the limit that was exceeded. It is not
+   * called for clients that just disconnect, such as port checks.
    */
   constructor(
     options: TlsOptions,
@@ -77,7 +89,8 @@ export class Handshakes {
         allowHalfOpen: true,
       },
       (socket) => {
-        // As in Kafka. The option spares the signature, and this reports the attempt as an error.
+        // Kafka refuses renegotiation too. The option in `TLS_DEFAULTS` avoids the cost of the
+        // signature, and this call reports the attempt as an error.
         socket.disableRenegotiation()
         accept(EncryptedStream.secured(socket))
       },
@@ -93,8 +106,9 @@ export class Handshakes {
   }
 
   /**
-   * Waits for the client's first message, so that the server's answer is what a turn is for.
-   * @param socket nothing was read from it
+   * Takes over a new connection. Its handshake is queued only when the ClientHello has arrived, so
+   * that its turn is spent on the server's answer.
+   * @param socket a socket from which nothing has been read
    */
   add(socket: Socket, readAheadBytes: () => number): void {
     const stream: EncryptedStream = new EncryptedStream(socket, {

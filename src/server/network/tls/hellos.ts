@@ -1,32 +1,52 @@
-/** What TLS sends in the clear, as far as the limits of a hello need it. RFC 8446, 4 and 5.1 */
+/**
+ * Parses just enough of the unencrypted start of a TLS handshake to limit the size of a
+ * ClientHello, and the memory that OpenSSL keeps for it. RFC 8446, 4 and 5.1
+ */
 import { RECORD_HEADER_BYTES } from './pieces.ts'
 
-/** Of a client's first message. Clients send about 2 KB. OpenSSL looks for each share of a key among all groups. */
+/**
+ * The maximum size of a ClientHello. Clients send about 2 KB. A long one is expensive, because
+ * OpenSSL searches all groups for each key share.
+ */
 export const MAX_HELLO_BYTES = 16_384
 const HANDSHAKE_RECORD = 22
-/** The type of a message, and its length. */
+/** The size of a handshake message's header, which has its type and length. */
 const MESSAGE_HEADER_BYTES = 4
 const SERVER_HELLO = 2
-/** How the random bytes of a server's hello begin if it asks for a second one, and where they are. RFC 8446, 4.1.3 */
+/**
+ * The first random bytes of a ServerHello that is a HelloRetryRequest, and their position in the
+ * record. RFC 8446, 4.1.3
+ */
 const RETRY = { bytes: Buffer.from('cf21ad74e59a6111', 'hex'), at: 11 }
-/** Clients send one record, or a few. All are looked at again with each read. */
+/**
+ * The maximum number of TLS records in a ClientHello. Clients send one or a few, and all are parsed
+ * again at each read.
+ */
 const MAX_HELLO_RECORDS = 64
 const RECORD_TYPES: readonly (number | undefined)[] = [20, 21, HANDSHAKE_RECORD, 23]
 
-/** Behind the version and the random bytes of a hello. */
+/** The position of the session id in a hello's body, after the version and the random bytes. */
 const SESSION_ID_AT = 34
-/** `status_request` and `certificate_authorities`. OpenSSL makes objects of each name in them. */
+/**
+ * The extensions `status_request` and `certificate_authorities`. OpenSSL makes objects of each name
+ * in them.
+ */
 const EXTENSIONS_WITH_NAMES = [5, 47]
-/** The most memory that OpenSSL keeps for a byte of those, and for any other. */
+/**
+ * The most memory that OpenSSL keeps per byte of those extensions, and per other byte of a hello.
+ */
 const COST = { names: 50, other: 6 }
-/** A connection may always keep so much of its hello, */
+/** The memory that each connection may always keep for its hello. */
 const OWN_BYTES = 4096 * COST.other
-/** and all of a listener so much beyond that. */
+/** The memory beyond {@link OWN_BYTES} that all connections of a listener may keep together. */
 const SHARED_BYTES = 64 * 1024 * 1024
 
 export type Hello = 'complete' | 'incomplete' | 'refused'
 
-/** Whether a client's first message, which may come in several records, is there. What is not TLS is left to OpenSSL, which says why. */
+/**
+ * Tells whether `bytes` hold a complete ClientHello, which may span several records. Bytes that are
+ * not TLS count as complete, so that OpenSSL reports what is wrong with them.
+ */
 export function helloIn(bytes: Buffer): Hello {
   if (!RECORD_TYPES.includes(bytes[0])) return 'complete'
   const parts: Buffer[] = []
@@ -43,13 +63,19 @@ export function helloIn(bytes: Buffer): Hello {
     message.length >= MESSAGE_HEADER_BYTES &&
     message.length >= MESSAGE_HEADER_BYTES + message.readUIntBE(1, 3)
   if (isComplete) return 'complete'
-  // OpenSSL passes over some records of other types, and would read on.
+  // A record of another type is refused, because OpenSSL skips some of them and would read on.
   return at < bytes.length ? 'refused' : 'incomplete'
 }
 
-/** Follows the messages that a client sends in the clear. OpenSSL sets memory aside for all that one claims, up to 128 KB. */
+/**
+ * Tracks the sizes of the handshake messages that a client sends unencrypted. OpenSSL allocates as
+ * much as a message claims to have, up to 128 KB.
+ */
 export class HelloSizes {
-  /** About the memory that OpenSSL keeps for the largest hello so far, until the connection ends. */
+  /**
+   * The approximate memory that OpenSSL keeps for the largest hello so far, until the connection
+   * ends.
+   */
   keptBytes = 0
   readonly #record: number[] = []
   readonly #message: number[] = []
@@ -58,7 +84,7 @@ export class HelloSizes {
   #recordLeft = 0
   #isHandshake = false
 
-  /** Whether no message is too long so far. */
+  /** Parses the next bytes from the client, and returns false if a message is too long. */
   allow(bytes: Buffer): boolean {
     for (const byte of bytes) {
       if (this.#recordLeft === 0) {
@@ -85,7 +111,10 @@ export class HelloSizes {
   }
 }
 
-/** Of the body of a hello. OpenSSL refuses one whose lengths do not fit. */
+/**
+ * Estimates the memory that OpenSSL keeps for the body of a hello. The lengths in it are not
+ * validated, because OpenSSL refuses a hello in which they do not fit.
+ */
 function keptBytesOf(hello: Buffer): number {
   const uint16 = (at: number): number => ((hello[at] ?? 0) << 8) | (hello[at + 1] ?? 0)
   const ciphersAt = SESSION_ID_AT + 1 + (hello[SESSION_ID_AT] ?? 0)
@@ -99,12 +128,18 @@ function keptBytesOf(hello: Buffer): number {
   return names * COST.names + (hello.length - names) * COST.other
 }
 
-/** The memory of unusual hellos, such as one that names all authorities that its client trusts. */
+/**
+ * Limits the memory of a listener's unusually large hellos, such as one that names all authorities
+ * that its client trusts.
+ */
 export class HelloBudget {
   readonly #byOwner = new Map<object, number>()
   #bytes = 0
 
-  /** Sets what a connection keeps; 0 when it ends. @returns false if there is no room */
+  /**
+   * Sets the memory that a connection keeps, which must be set to 0 when it ends. Returns false if
+   * there is no room.
+   */
   set(owner: object, keptBytes: number): boolean {
     const own = Math.max(0, keptBytes - OWN_BYTES)
     const all = this.#bytes + own - (this.#byOwner.get(owner) ?? 0)
@@ -116,7 +151,7 @@ export class HelloBudget {
   }
 }
 
-/** Whether the server's message is a hello that asks for no second one. */
+/** Whether the bytes that the server writes are a ServerHello, and not a HelloRetryRequest. */
 export function acceptsHello(written: Buffer): boolean {
   const isHello = written[0] === HANDSHAKE_RECORD && written[RECORD_HEADER_BYTES] === SERVER_HELLO
   return isHello && !written.subarray(RETRY.at, RETRY.at + RETRY.bytes.length).equals(RETRY.bytes)

@@ -1,30 +1,53 @@
-/** The type of a TLS record, its version, and the length of what follows. RFC 8446, 5.1 */
+/**
+ * Cuts the encrypted bytes from a client into pieces, each of which takes little time to decrypt.
+ * server/network/tls/encrypted-stream.ts passes them to TLS one at a time.
+ */
+
+/**
+ * The size of a TLS record's header, which has the type, the version and the length of the body.
+ * RFC 8446, 5.1
+ */
 export const RECORD_HEADER_BYTES = 5
 export const PIECE_BYTES = 8192
-/** Each may update the key, which takes 20 µs, or become a buffer of one byte. */
+/**
+ * The most TLS records in a piece. Each record may update the key, which takes 20 µs, or become a
+ * buffer of one byte.
+ */
 const PIECE_RECORDS = 16
 const APPLICATION_DATA = 23
-/** TLS 1.3 hides the type of an alert, but not its length: two bytes, the type and the tag. */
+/**
+ * The length of an encrypted alert in TLS 1.3, which hides the type but not the length: two bytes,
+ * the type and the tag.
+ */
 const HIDDEN_ALERT_BYTES = 19
 
-/** What TLS gets at a time. */
+/** A run of received bytes that is passed to TLS at one time. */
 export interface Piece {
   readonly bytes: number
-  /** Whose headers end in it. */
+  /** The number of TLS records whose headers end in the piece. */
   readonly records: number
-  /** One of them looks like an alert or a part of a handshake. */
+  /** Whether one of those records looks like an alert or a part of a handshake. */
   readonly hasControl: boolean
 }
 
-/** Cuts what a client sends into pieces with few bytes and few records. */
+/**
+ * Follows the record boundaries of one connection, and cuts its bytes into pieces with few bytes
+ * and few records.
+ */
 export class PieceCutter {
   #headerBytes = 0
   #type = 0
-  /** The last two bytes of a header. */
+  /**
+   * The last two header bytes that were read, which give the record's length once the header is
+   * complete.
+   */
   #length = 0
   #bodyLeft = 0
 
-  /** @param rest begins behind the last piece, and is not empty */
+  /**
+   * Returns the next piece.
+   * @param rest the bytes after the previous piece, which must not be empty
+   */
   next(rest: Buffer): Piece {
     const end = Math.min(rest.length, PIECE_BYTES)
     let [bytes, records, hasControl] = [0, 0, false]
