@@ -1,7 +1,8 @@
 /**
  * Forwards the admin requests that only the controllers can serve, in Envelope requests. A lane,
- * which some limits here refer to, is the scheduler's queue for one class of work; it is paused
- * while its responses use too much memory (server/scheduling).
+ * which some limits here refer to, is the scheduler's queue for one kind of work
+ * (base/concurrency/scheduler.ts). The broker pauses a lane while its budget for responses is used
+ * up.
  */
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import { addressBytes } from '../network/address-bytes.ts'

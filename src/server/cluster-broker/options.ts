@@ -91,8 +91,8 @@ export interface BrokerSetup {
   /** The listeners to which the access options apply: all but a hidden inter-broker listener. */
   readonly forClients: readonly NamedListener[]
   /**
-   * Checks the access options of the listeners again, together with the users and ACLs that the
-   * metadata stores.
+   * Checks the access options of the listeners again, together with the settings that the metadata
+   * stores, such as the broker's dynamic configs.
    */
   readonly checkAccess: (stored: StoredAccess) => void
   readonly listenerName: string

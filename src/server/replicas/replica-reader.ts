@@ -1,3 +1,7 @@
+/**
+ * Reads one partition for a Fetch request, with Kafka's checks of leader epochs and of divergence
+ * from the leader's log.
+ */
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import {
   endOnLeader,
@@ -16,7 +20,7 @@ export interface ReadRequest {
   /** Whether the first batch is returned even if it exceeds `maxBytes`. */
   readonly minOneMessage: boolean
   readonly isolation: Isolation
-  /** The leader epoch that the client believes in, or −1 if it knows none. */
+  /** The leader epoch according to the client's metadata, or −1 if it knows none. */
   readonly currentLeaderEpoch: number
   /** The epoch of the last batch that the client has, or −1. It is used to detect divergence. */
   readonly lastFetchedEpoch: number
@@ -101,7 +105,10 @@ export function endOffsetForEpoch(
   return epoch === leaderEpoch ? { epoch, endOffset: log.logEndOffset } : endOnLeader(log, epoch)
 }
 
-/** Compares a client's leader epoch with the partition's. @param known −1 if the client knows none */
+/**
+ * Compares a client's leader epoch with the partition's, and returns the error if they differ.
+ * @param known the client's epoch; −1 if it knows none
+ */
 export function checkLeaderEpoch(known: number, leaderEpoch: number): ErrorName | undefined {
   if (known < 0 || known === leaderEpoch) return undefined
   return known < leaderEpoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH'

@@ -14,7 +14,10 @@ export class ResetOffsets {
     this.#starts.set(key, { topicId, offset: log.logStartOffset })
   }
 
-  /** Moves a consumer's read past the records that a reset has deleted. If later ones are deleted too, it fails as in Kafka. */
+  /**
+   * Moves a consumer's read past the records that a reset has deleted. If later records have been
+   * deleted too, the read fails as in Kafka.
+   */
   applyTo(request: ReadRequest): ReadRequest {
     const { partition, fetchOffset } = request
     const start = this.#starts.get(partition.key)

@@ -13,9 +13,10 @@ const BATCHES_PER_STEP = 200
 const known = new WeakMap<Log, readonly AbortedTransaction[]>()
 
 /**
- * The transactions that begin in the remote segments of a log and are aborted in its local ones. A follower of Kafka 4.1.0 that has
- * begun from the bucket does not know of their beginnings, so its transaction indexes leave them out or have them begin too late.
- * They are found from the bucket's producer snapshot and the local markers.
+ * Returns the transactions that begin in the remote segments of a tiered log and are aborted in its
+ * local ones. A follower of Kafka 4.1.0 that has built its log from the bucket does not know where
+ * they begin, so its transaction indexes leave them out or have them begin too late. They are found
+ * from the bucket's producer snapshot and the local markers, and cached for each log.
  */
 export function* straddlingAborts(
   log: Log,

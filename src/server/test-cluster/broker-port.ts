@@ -1,3 +1,7 @@
+/**
+ * Reserves the port of a test cluster's broker for the cluster's lifetime, so that no other socket
+ * takes it while a test has the broker stopped.
+ */
 import { randomInt } from 'node:crypto'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
@@ -14,28 +18,32 @@ const SOCK_CLOEXEC = 0x80000
 const SOL_SOCKET = 1
 const SO_REUSEADDR = 2
 
-/** Systems hand out ports from 32,768 (Linux) or 49,152 on, and none of these. */
+/**
+ * The range from which free ports are chosen. It lies below the ephemeral ports, which operating
+ * systems assign from 32,768 (Linux) or 49,152 on.
+ */
 const LOW_PORTS = { first: 10_000, count: 5000 }
 const MAX_TRIES = 100
 let lowPortCount = randomInt(LOW_PORTS.count)
 
 /** The port of a broker, from before its first start until its cluster is closed. */
 export interface BrokerPort {
-  /** 0 if the system is to choose it. */
+  /** The port number; 0 if the system is to choose it. */
   readonly port: number
   readonly release: () => void
 }
 
 /**
- * Makes sure that a stopped broker can start on its port again. A free port is chosen among those
- * that the system gives to nobody who does not ask for them, and Linux also keeps it from other
- * clusters. A program can still listen on it on purpose, to stand in for the stopped broker.
+ * Makes sure that a stopped broker can start on its port again. A free port is chosen outside the
+ * ephemeral range, and on Linux it is also reserved against other clusters. A program can still
+ * listen on it on purpose, to stand in for the stopped broker.
  *
  * @param port 0 for a free one
  */
 export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPort> {
   for (let tries = 0; tries < (port === 0 ? MAX_TRIES : 1); tries++) {
-    // Each try has another port, because the brokers of a cluster start at once.
+    // Each try takes the next port of a shared counter, because the brokers of a cluster start at
+    // the same time.
     const free = await ifFree({
       host,
       port: port || LOW_PORTS.first + (lowPortCount++ % LOW_PORTS.count),
@@ -43,15 +51,15 @@ export async function takeBrokerPort({ host, port }: Endpoint): Promise<BrokerPo
     const kept = free && (await keepPort(free, { isChosen: port === 0 }))
     if (kept !== undefined) return kept
   }
-  // The broker's listener reports what is wrong.
+  // No port could be reserved. If it is unusable, the broker's listener reports why.
   return notKept(port)
 }
 
 /**
- * Binds a socket that never listens, so clients are refused while the broker is stopped. Linux lets
- * a listener share the port once that socket has SO_REUSEADDR.
+ * Reserves a port by binding a socket that never listens, so clients are refused while the broker
+ * is stopped. Linux lets a listener share the port once that socket has SO_REUSEADDR.
  *
- * @returns undefined if another socket keeps a port that was chosen here
+ * @returns undefined if another socket has reserved the port
  */
 async function keepPort(
   address: Endpoint,
@@ -62,11 +70,13 @@ async function keepPort(
   const bytes = socketAddressOf(address)
   const fd = calls?.socket(bytes.readUInt16LE(0), SOCK_STREAM | SOCK_CLOEXEC) ?? -1
   if (calls === undefined || fd < 0) return notKept(port)
-  // A given port may still have the old connections of an earlier cluster.
+  // A port that the user has given may still have the old connections of an earlier cluster, so it
+  // is bound with SO_REUSEADDR.
   calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isChosen ? 0 : 1)
   const bound = calls.bind(fd, bytes)
   calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, 1)
-  // Node closes its own sockets when a worker thread ends.
+  // The descriptor is wrapped in a `Socket`, because Node closes its own sockets when a worker
+  // thread ends.
   const socket = new Socket({ fd, readable: false, writable: false }).unref()
   const release = (): void => void socket.destroy()
   // A sandbox that imitates Linux may not let a listener share the port.

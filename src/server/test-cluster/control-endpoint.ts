@@ -25,14 +25,17 @@ type Parameters = ReadonlyMap<string, string>
 
 interface Route {
   readonly method: 'DELETE' | 'GET' | 'POST'
-  /** A word in capitals stands for any segment. */
+  /** The route's path, in which a word in capitals stands for any segment. */
   readonly path: string
   readonly parameters?: readonly string[]
-  /** @param values the segments in the place of the capitals */
+  /** @param values the segments of the request's path that match the words in capitals */
   readonly run: (values: readonly string[], parameters: Parameters) => Promise<unknown> | object
 }
 
-/** The operations of a test cluster or a single broker over HTTP, for tests in other languages. Every response is JSON. */
+/**
+ * An HTTP server that offers the operations of a test cluster or a single broker to tests in other
+ * languages. Every response is JSON.
+ */
 export class ControlEndpoint {
   readonly #served: Broker | TestCluster
   readonly #view: ClusterView
@@ -206,7 +209,11 @@ export class ControlEndpoint {
   }
 }
 
-/** @throws InvalidArgumentError because whoever reaches the endpoint can stop brokers, without authentication */
+/**
+ * Checks that the endpoint's address is a loopback one, because anyone who reaches it can stop
+ * brokers without authentication.
+ * @throws InvalidArgumentError
+ */
 export function checkControlAddress({ host }: HostPort): void {
   if (isLoopback(host)) return
   throw new InvalidArgumentError(`the control endpoint listens on loopback only, not on ${host}`, {
@@ -214,7 +221,10 @@ export function checkControlAddress({ host }: HostPort): void {
   })
 }
 
-/** @returns undefined if the path is not that of the route */
+/**
+ * Returns the segments of a path that match the route's words in capitals, or undefined if the path
+ * does not match the route.
+ */
 function valuesOf(route: Route, path: string): readonly string[] | undefined {
   const [wanted = [], given = []] = [route.path, path].map((each) =>
     each.split('/').filter(Boolean),
@@ -245,7 +255,7 @@ async function parametersOf(
   })
 }
 
-/** The body is a JSON object, or a form as `curl -d` sends it. */
+/** Parses a body, which is a JSON object, or a form as `curl -d` sends it. */
 function fieldsOf(body: string): Iterable<readonly [string, string]> {
   if (!body.startsWith('{')) return new URLSearchParams(body)
   try {

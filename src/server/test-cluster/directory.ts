@@ -1,10 +1,17 @@
+/**
+ * The layout of a test cluster's directory (`broker1`, `broker2`, … and `controller`), and the
+ * checks that are made before a cluster continues with an existing one.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { META_PROPERTIES_NAME } from '../../storage/index.ts'
 import { permitOfStart, planRecovery } from '../start/plan.ts'
 
-/** Without a hyphen, because `broker-1` would be the name of a partition directory. */
+/**
+ * Returns the log directory of a broker. Its name has no hyphen, because `broker-1` would be the
+ * name of a partition directory.
+ */
 export function brokerDirectory(dir: string, brokerId: number): string {
   return join(dir, `broker${brokerId}`)
 }
@@ -43,7 +50,8 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
 }
 
 /**
- * A broker that has removed valid records may be elected, and the other replicas would then remove them too.
+ * Refuses to start if the recovery of any broker would remove valid records. That broker could be
+ * elected, and the other replicas would then remove them too.
  * @throws LossNotAcceptedError
  */
 export function checkRecovery(dir: string, brokers: number): void {

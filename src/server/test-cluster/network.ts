@@ -4,7 +4,10 @@ import type { Address, NodeConnection } from '../../client/node-connection.ts'
 import { BrokerUnreachableError } from '../../base/errors.ts'
 import { formatHostPort } from '../../base/text/host-port.ts'
 
-/** A connection is closed when its node stops or is isolated, so a timeout could only mistake a pause of the process for a failure. */
+/**
+ * The request timeout between nodes, which is practically infinite. A connection is closed when its
+ * node stops or is isolated, so a timeout could only mistake a pause of the process for a failure.
+ */
 const NO_TIMEOUT_MS = MAX_INT32
 
 /** The connections between the nodes of a test cluster. It can cut a broker off from all other nodes; clients are not affected. */

@@ -17,7 +17,10 @@ import type { ConfigProperties } from '../../storage/index.ts'
 
 /** A topic that a cluster creates at its start. */
 export interface ClusterTopic extends InitialTopic {
-  /** `default.replication.factor` unless given, which is 3 or the number of brokers if there are fewer. */
+  /**
+   * The number of replicas. The default is `default.replication.factor`, which is 3, or the number
+   * of brokers if there are fewer.
+   */
   readonly replicationFactor?: number | undefined
 }
 
@@ -36,20 +39,26 @@ export interface ClusterOptions extends Pick<
 > {
   /** How many brokers there are; 3 unless given. Their ids count from 1. */
   readonly brokers?: number | undefined
-  /** Created at the start if missing. */
+  /** The topics that are created at the start if they are missing, by name. */
   readonly topics?: Readonly<Record<string, ClusterTopic>> | undefined
   /**
-   * Gets the log directories `broker1`, `broker2`, … and `controller`. A later cluster continues with them.
-   * Without it the cluster uses a temporary directory that `close()` removes.
+   * The directory for the log directories `broker1`, `broker2`, … and `controller`. A later cluster
+   * continues with them. By default the cluster uses a temporary directory that `close()` removes.
    */
   readonly dir?: string | undefined
-  /** Continue with `dir` even if recovery removes valid records that follow damage; otherwise that is refused, and nothing is changed. */
+  /**
+   * Whether to continue with `dir` even if recovery removes valid records that follow damage.
+   * Otherwise such a start is refused, and nothing is changed.
+   */
   readonly acceptLoss?: boolean | undefined
   /** Where the brokers listen for clients; 127.0.0.1 unless given. Replication and the controller stay on loopback. */
   readonly host?: string | undefined
   /** The port of broker 1; the others take the following ones. Free ports unless given. */
   readonly port?: number | undefined
-  /** The address of broker 1 that clients are told; the others have the following ports. Port 0 stands for the bound ports. */
+  /**
+   * The address of broker 1 that is advertised to clients; the others have the following ports.
+   * Port 0 stands for the bound ports.
+   */
   readonly advertised?: BrokerOptions['advertised']
   /** How long the start, an operation or a wait may take; 30 s unless given. */
   readonly timeoutMs?: number | undefined
@@ -57,7 +66,7 @@ export interface ClusterOptions extends Pick<
   readonly onLog?: ((line: string, level: 'info' | 'warn') => void) | undefined
 }
 
-/** All brokers share one event loop and the process's file descriptors. */
+/** The limit exists because all brokers share one event loop and the process's file descriptors. */
 const MAX_BROKERS = 16
 const MAX_PORT = 65_535
 /** How often the nodes of an idle cluster exchange requests. */
@@ -86,7 +95,10 @@ export interface ClusterSetup extends ClusterOptions {
   readonly sessionTimeoutMs: number
 }
 
-/** @throws InvalidArgumentError, InvalidConfigError */
+/**
+ * Validates the options of `startCluster`, and fills in their defaults.
+ * @throws InvalidArgumentError, InvalidConfigError
+ */
 export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   const options = checkedOptions(given, 'startCluster', OPTION_TYPES, HINTS)
   const { brokers = 3, host = DEFAULT_HOST, port = 0, timeoutMs = DEFAULT_TIMEOUT_MS } = options
@@ -119,11 +131,15 @@ export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
   return { ...options, brokers, timeoutMs, brokerConfig, sessionTimeoutMs: Number(timeout) }
 }
 
-/** Short timers, small internal topics, and as many replicas as in production where there are enough brokers. */
+/**
+ * Returns the default broker config of a test cluster: short timers, small internal topics, and as
+ * many replicas as in production if there are enough brokers.
+ */
 function defaultsFor(brokers: number): ConfigProperties {
   const replicas = String(Math.min(3, brokers))
   return {
-    // These two apply only to an idle cluster, because brokers with news are hurried.
+    // These two apply only to an idle cluster, because a broker with pending updates is made to act
+    // at once (server/test-cluster/progress.ts).
     'broker.heartbeat.interval.ms': String(IDLE_MS),
     'replica.fetch.wait.max.ms': String(IDLE_MS),
     'replica.lag.time.max.ms': '5000',

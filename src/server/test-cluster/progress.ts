@@ -1,7 +1,7 @@
 /**
- * A test cluster does not wait for its next heartbeat or fetch, because those are seconds apart.
- * This file tells what is left to do, and which brokers the cluster has to hurry because something
- * has changed.
+ * Inspects the brokers of a test cluster to find out what a test still has to wait for. Heartbeats
+ * and fetches of an idle cluster are seconds apart, so this file also finds the brokers that the
+ * cluster has to hurry, which makes them send a heartbeat and answer waiting fetches at once.
  */
 import type { Controller } from '../controller/controller.ts'
 import type { Located } from '../controller/replication-control.ts'
@@ -12,8 +12,10 @@ import { partitionKey } from '../replicas/partition.ts'
 type Reachable = (brokerId: number) => Broker | undefined
 
 /**
- * What the reachable brokers have yet to do before clients find every partition at its leader.
- * @returns a sentence for the message of a timeout; undefined if nothing is left
+ * Checks that the reachable brokers have applied the metadata, so that clients find every partition
+ * at its leader.
+ * @returns a sentence on what is left to do, for the message of a timeout; undefined if nothing is
+ * left
  */
 export function pendingMetadata(controller: Controller, reachable: Reachable): string | undefined {
   const { log, replication } = controller
@@ -49,7 +51,8 @@ export function replicationCheck(
     const key = `${name} ${topic.topicId} ${state.leaderEpoch}`
     const target = targets.get(key) ?? led.log.logEndOffset
     targets.set(key, target)
-    // Below `min.insync.replicas` the high watermark stands still.
+    // The high watermark is not waited for below `min.insync.replicas`, because it does not advance
+    // then.
     const committed = led.followers?.areEnough === true ? target : -1n
     for (const id of state.replicas) {
       const broker = reachable(id)
@@ -66,8 +69,8 @@ export function replicationCheck(
 }
 
 /**
- * The reachable brokers that have news for the controller or a follower which only the next heartbeat or the next
- * response to a fetch would bring.
+ * Returns the reachable brokers that have an update for the controller or a follower, which would
+ * otherwise wait for the next heartbeat or the next response to a fetch.
  */
 export function brokersWithNews(
   { log, replication }: Controller,
@@ -75,7 +78,8 @@ export function brokersWithNews(
 ): Set<Broker> {
   const found = new Set<Broker>()
   const registered = [...log.state.brokers.values()]
-  // A controlled shutdown ends when the heartbeats of all others say that they know of it.
+  // A controlled shutdown ends only when the heartbeats of all other brokers show that they have
+  // applied it.
   const isOneLeaving = registered.some((each) => each.inControlledShutdown && !each.fenced)
   for (const { brokerId, fenced } of registered) {
     const broker = reachable(brokerId)

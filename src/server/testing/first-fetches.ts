@@ -5,12 +5,16 @@ import type { BrokerServices } from '../services.ts'
 import { type AssignedPartition, type LiveGroup, liveGroups } from './groups.ts'
 import { pollUntil } from './wait-until.ts'
 
-/** A paused consumer never fetches, so the wait must end well within the 5 s that test runners give a test. */
+/**
+ * The longest wait for a first fetch. A paused consumer never fetches, so the wait must end well
+ * within the 5 s that test runners give a test.
+ */
 const FIRST_FETCH_MS = 2000
 
 /**
- * Waits until consumers fetch their assigned partitions. Until then, one that starts at the log end has yet to ask where that is,
- * and would skip the records that a test writes.
+ * Lets a test wait until consumers fetch their assigned partitions. Before its first fetch, a
+ * consumer that starts at the log end has yet to ask where that is, and would skip the records that
+ * the test writes.
  */
 export class FirstFetches {
   /** For each group, the assignment that has been waited for. A paused or busy group thus delays a test only once. */
@@ -59,10 +63,13 @@ export class FirstFetches {
 
 /** The fetches of consumers that were waiting when a wait began, or have come since. */
 class SeenFetches {
-  /** By {@link readerKey}, the time of each connection's last fetch. */
+  /** The time of each connection's last fetch, by {@link readerKey}. */
   readonly #times = new Map<string, Map<object, number>>()
 
-  /** A failed read does not count, because the consumer may then ask for the log end again. */
+  /**
+   * Records a consumer's fetch. A failed read does not count, because the consumer may then ask for
+   * the log end again.
+   */
   readonly add = (
     { follower, origin, parts }: Fetch,
     results: readonly ReadResult[] = [],
@@ -77,8 +84,9 @@ class SeenFetches {
   }
 
   /**
-   * The {@link readerKey}s that still lack a fetch. A fetch does not name its group, and groups often share a client id. So each
-   * of those groups needs a connection of its own that has fetched since its assignment.
+   * Returns the {@link readerKey}s that still lack a fetch. A fetch does not name its group, and
+   * groups often share a client id. Each of those groups therefore needs a connection of its own
+   * that has fetched since its assignment.
    */
   unfetchedOf(groups: readonly LiveGroup[]): Set<string> {
     const unfetched = new Set<string>()
@@ -101,7 +109,10 @@ function readerKey({ topic, partition, clientId }: AssignedPartition): string {
   return `${topic}/${partition}/${clientId}`
 }
 
-/** The members count too, because a static one is replaced without a new assignment. */
+/**
+ * Returns a key that changes with a group's assignment. It includes the members, because a static
+ * member is replaced without a new assignment.
+ */
 function assignmentKey({ assignedAtMs, isStable, memberIds }: LiveGroup): string {
   return [assignedAtMs, isStable, ...memberIds].join()
 }

@@ -1,3 +1,8 @@
+/**
+ * Inspects consumer groups at their coordinators for the test functions `groupAssigned` and
+ * `groupCaughtUp`. A check returns a sentence on what is still missing, which becomes the message
+ * of a timeout, or undefined when it passes.
+ */
 import { inspect } from 'node:util'
 import { type Assignment, NOTHING_ASSIGNED } from '../../assignors/assignment.ts'
 import { runToCompletion } from '../../base/concurrency/steps.ts'
@@ -12,7 +17,7 @@ import { findLeader, type TestTarget } from './test-target.ts'
 /** A message names at most this many lagging partitions. */
 const NAMED_PARTITIONS = 5
 
-/** A group of either protocol, at its coordinator. */
+/** A group of the classic or the consumer protocol, with the broker that coordinates it. */
 interface FoundGroup {
   readonly coordinator: BrokerServices
   readonly state: string
@@ -57,7 +62,9 @@ export interface LiveGroup {
   readonly partitions: readonly AssignedPartition[]
 }
 
-/** Leaves out the groups of a coordinator that is loading or closed. */
+/**
+ * Returns the groups that have members, except those of a coordinator that is loading or closed.
+ */
 export function liveGroups(brokers: readonly BrokerServices[]): LiveGroup[] {
   return brokers.flatMap((broker) => {
     const groupIds = runToCompletion(broker.groups.listIds())
@@ -76,7 +83,10 @@ export function liveGroups(brokers: readonly BrokerServices[]): LiveGroup[] {
   })
 }
 
-/** Says why a group does not count as assigned; see `TestFunctions.groupAssigned`. */
+/**
+ * Returns the reason why a group does not count as assigned, or undefined; see
+ * `TestFunctions.groupAssigned`.
+ */
 export function pendingAssignment(
   target: TestTarget,
   groupId: string,
@@ -91,7 +101,10 @@ export function pendingAssignment(
   return assignedTopics(group).length > 0 ? undefined : `${text}, and has no partitions`
 }
 
-/** Says what a group has yet to commit; see `TestFunctions.groupCaughtUp`. */
+/**
+ * Returns a description of the records that a group has yet to commit, or undefined; see
+ * `TestFunctions.groupCaughtUp`.
+ */
 export function pendingLag(target: TestTarget, groupId: string): string | undefined {
   const group = findGroup(target.brokers(), groupId)
   if (typeof group === 'string') return group
@@ -121,7 +134,10 @@ export function pendingLag(target: TestTarget, groupId: string): string | undefi
   return lags.length === 0 ? undefined : [text, ...lags].join('; ')
 }
 
-/** Markers and aborted records are no lag, because not every client commits past them. */
+/**
+ * Describes a group's lag in one partition, or returns undefined if there is none. Markers and
+ * aborted records are no lag, because not every client commits past them.
+ */
 function lagText({ key, log }: Partition, committed = -1n): string | undefined {
   const { logEndOffset, highWatermark, lastStableOffset } = log
   if (committed >= logEndOffset) return undefined

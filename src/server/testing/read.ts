@@ -1,3 +1,7 @@
+/**
+ * Implements the test function `records`, which reads the committed records of a topic directly
+ * from its leaders' logs.
+ */
 import { inspect } from 'node:util'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import type { Log } from '../../storage/index.ts'
@@ -51,7 +55,10 @@ export function readTopic(
   return waitFor<TopicRecord[]>(target, () => steps.next().value, timeoutMs)
 }
 
-/** Yields what the read waits for, so that one timeout bounds all of its waits. */
+/**
+ * Reads a topic, and yields a sentence whenever it has to wait, so that one timeout bounds all of
+ * its waits.
+ */
 function* readInSteps(
   target: TestTarget,
   topic: string,

@@ -1,3 +1,8 @@
+/**
+ * Implements the test function `reset`, which returns a broker or a test cluster to the topics of
+ * its start, without records, open transactions or empty groups. A step that returns a sentence is
+ * tried again until the timeout.
+ */
 import { inspect } from 'node:util'
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import { runSteps } from '../../base/concurrency/run-steps.ts'
@@ -39,7 +44,7 @@ export function topicsToRecreate({ topics, topicConfigs }: MetadataImage): NewTo
 
 interface ResetOptions {
   readonly keepTopics: boolean
-  /** A topic that stays as it is. */
+  /** A topic that is neither emptied nor deleted, such as `_schemas` while the registry runs. */
   readonly untouched: string | undefined
 }
 
@@ -72,7 +77,10 @@ export async function reset(target: TestTarget, options: ResetOptions): Promise<
   await waitFor(target, target.syncCheck())
 }
 
-/** Configs are changed back in place, so that their topics keep their ids and offsets. */
+/**
+ * Restores the configs of the initial topics. They are changed in place, so that the topics keep
+ * their ids and offsets.
+ */
 function* restoreConfigs(
   target: TestTarget,
   initialTopics: readonly NewTopic[],
@@ -133,7 +141,10 @@ function restoreTopics(
   return [...left, ...missing.map(({ name }) => name)]
 }
 
-/** A consumer keeps its position when its topic is deleted, and a new topic of that name begins at offset 0. */
+/**
+ * Warns of groups that read a topic that is about to be deleted. A consumer keeps its position when
+ * its topic is deleted, and a new topic of that name begins at offset 0.
+ */
 function warnOfReaders(target: TestTarget, deleted: ReadonlySet<string>): void {
   for (const { groupId, partitions } of liveGroups(target.brokers())) {
     const read = new Set(partitions.map(({ topic }) => topic).filter((topic) => deleted.has(topic)))
@@ -150,8 +161,9 @@ function warnOfReaders(target: TestTarget, deleted: ReadonlySet<string>): void {
 }
 
 /**
- * Moves the log start offsets to the ends, also of compacted topics. New topics would begin at offset 0, but clients that
- * stay connected fail when a topic's id changes or its offsets go back.
+ * Empties topics by moving their log start offsets to their ends, even in compacted topics. They
+ * are not recreated, because clients that stay connected fail when a topic's id changes or its
+ * offsets go back.
  */
 async function deleteRecords(target: TestTarget, topics: readonly string[]): Promise<void> {
   const emptied: Partition[] = []
@@ -173,7 +185,10 @@ async function deleteRecords(target: TestTarget, topics: readonly string[]): Pro
   await Promise.all(target.brokers().map(({ logs }) => logs.checkpointAsync()))
 }
 
-/** A group with members stays, because kafkajs can hang for its rebalance timeout if it is removed from one. */
+/**
+ * Deletes the groups without members. A group with members stays, because kafkajs can hang for its
+ * rebalance timeout if it is removed from one.
+ */
 function* deleteEmptyGroups({ groups }: BrokerServices): Steps<string | undefined> {
   const groupIds = yield* groups.listIds()
   if (typeof groupIds === 'string') return `the groups cannot be listed: ${groupIds}`

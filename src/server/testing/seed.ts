@@ -1,3 +1,7 @@
+/**
+ * Appends records to a topic from inside the broker's process, without a client. The test function
+ * `seed` and the schema registry both write in this way.
+ */
 import { inspect, types } from 'node:util'
 import { ERROR_CODES, errorName, type ErrorName } from '../../base/error-codes.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
@@ -20,7 +24,10 @@ import {
 
 /** The default `batch.size` of Kafka's producer. */
 const BATCH_BYTES = 16_384
-/** `offset` is ignored, so that records which were read can be seeded again. */
+/**
+ * The fields that a record may have. `offset` is ignored, and is allowed so that records which were
+ * read can be seeded again.
+ */
 const FIELDS = ['key', 'value', 'headers', 'partition', 'timestamp', 'offset']
 
 interface CheckedRecord extends RecordInput {

@@ -2,11 +2,14 @@
 export interface SeedRecord {
   readonly key?: Uint8Array | string | null | undefined
   readonly value?: Uint8Array | string | null | undefined
-  /** An array repeats its header. */
+  /** The header values by name. An array gives one header for each of its values. */
   readonly headers?:
     | Readonly<Record<string, SeedRecord['value'] | readonly SeedRecord['value'][]>>
     | undefined
-  /** By default the partition that Kafka's Java client chooses for the key, or 0 without a key. */
+  /**
+   * The partition to append to. The default is the one that Kafka's Java client chooses for the
+   * key, or 0 without a key.
+   */
   readonly partition?: number | undefined
   /** A Date, or milliseconds since 1970, which may be a string of digits as in kafkajs; the present by default. */
   readonly timestamp?: bigint | number | string | Date | undefined
@@ -19,6 +22,6 @@ export interface TopicRecord {
   readonly timestamp: bigint
   readonly key: Buffer | null
   readonly value: Buffer | null
-  /** A header that is repeated has an array of its values. */
+  /** The header values by name. A header that is repeated has an array of its values. */
   readonly headers: Readonly<Record<string, Buffer | null | readonly (Buffer | null)[]>>
 }

@@ -9,7 +9,10 @@ import { waitUntil } from './wait-until.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
 
-/** What `TestFunctions` needs to know of a single broker or a test cluster. */
+/**
+ * The common view of a single broker or a test cluster, through which `TestFunctions` and the
+ * schema registry reach their brokers.
+ */
 export interface TestTarget {
   readonly timeoutMs: number
   readonly topics: Pick<TopicManager, 'createInSteps' | 'deleteInSteps'>
@@ -22,9 +25,15 @@ export interface TestTarget {
    * @throws InvalidArgumentError once the target is closed
    */
   brokers(): readonly BrokerServices[]
-  /** Says what these brokers have yet to apply of the metadata. */
+  /**
+   * Returns a sentence on the metadata that these brokers have yet to apply; undefined if they have
+   * applied all of it.
+   */
   pendingMetadata(): string | undefined
-  /** Returns a function that says which of their replicas has not yet caught up with this moment. */
+  /**
+   * Returns a check that names a replica which has not caught up with the records that exist at its
+   * first call, or returns undefined.
+   */
   syncCheck(): () => string | undefined
   /** Removes all hooks, starts or reconnects every broker, and elects the preferred leaders. */
   removeFaults(): Promise<void>
@@ -54,7 +63,7 @@ export interface Leader {
   readonly partition: Partition
 }
 
-/** @returns a sentence if there is no leader */
+/** Finds the broker that leads a partition. Returns a sentence, for `waitFor`, if there is none. */
 export function findLeader(target: TestTarget, topic: string, index: number): Leader | string {
   for (const broker of target.brokers()) {
     const partition = broker.replicas.partition(topic, index)
@@ -63,7 +72,10 @@ export function findLeader(target: TestTarget, topic: string, index: number): Le
   return `${topic}-${index} has no leader`
 }
 
-/** @throws InvalidArgumentError if there is no such topic */
+/**
+ * Returns the indexes of a topic's partitions.
+ * @throws InvalidArgumentError if there is no such topic
+ */
 export function partitionsOf(target: TestTarget, topic: string): number[] {
   const found = target.image().topics.get(topic)
   if (found !== undefined) return [...found.partitions.keys()]

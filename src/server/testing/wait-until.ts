@@ -2,13 +2,16 @@ import { BrokerUnreachableError } from '../../base/errors.ts'
 import { performance, sleep } from '../../base/platform/timers.ts'
 
 const POLL_MS = 5
-/** A longer time between two polls is a pause of the process, such as a breakpoint, and the rest of it does not count. */
+/**
+ * The most time that one poll counts towards the timeout. A longer time between two polls is a
+ * pause of the process, such as a breakpoint.
+ */
 const LONGEST_POLL_MS = 250
 
 /**
  * Polls until nothing is pending.
- * @param pending says what is still waited for, or returns undefined
- * @throws BrokerUnreachableError with the last thing that it said
+ * @param pending returns a sentence on what is still waited for, or undefined
+ * @throws BrokerUnreachableError with the last such sentence, after the timeout
  */
 export async function waitUntil(
   pending: () => Promise<string | undefined> | string | undefined,
