@@ -1,22 +1,33 @@
+/**
+ * Selects the records that `import` takes from an export of several partitions or topics. Each
+ * exported record names its source partition, such as `orders-0`, and records of different sources
+ * are merged only if the user asks for that.
+ */
 import { InvalidInputError } from '../../base/errors.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { isLivePartitionFolder, parsePartitionFolder } from '../../storage/index.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** Which records to take if they name their partitions. */
+/** Which records an import takes, by the source partition that they name. */
 export type PartitionChoice =
-  /** Those of the named partition, or of the named topic. */
+  /** Takes the records of the named partition (`one`) or of the named topic (`topic`). */
   | { readonly take: 'one' | 'topic'; readonly name: string }
-  /** All if they are of one topic. `openImport` makes this `topic` if it finds several. */
+  /**
+   * Takes all records, provided that they are of one topic. `openImport` changes this to `topic` if
+   * it finds several.
+   */
   | { readonly take: 'one-topic'; readonly name: string }
-  /** All, or all if they are of one partition. */
+  /** Takes all records. With `one-partition`, they must all be of one partition. */
   | { readonly take: 'all' | 'one-partition' }
-  /** `openImport` makes this `all` if the first record names a partition of a topic, and otherwise `one-partition`. */
+  /**
+   * Leaves the choice to the first record. `openImport` changes this to `all` if that record names
+   * a partition of a topic, and otherwise to `one-partition`.
+   */
   | { readonly take: 'by-first' }
 
 const MAX_LISTED = 10
 
-/** Decides by its partition whether a record is imported. */
+/** Applies a {@link PartitionChoice} to the records of an input, in order. */
 export class PartitionFilter {
   readonly #file: string
   readonly #choice: PartitionChoice
@@ -32,7 +43,10 @@ export class PartitionFilter {
     this.#choice = choice
   }
 
-  /** Throws InvalidInputError for a partition that may not be merged with those before it. */
+  /**
+   * Whether a record of this source partition is imported. Throws InvalidInputError if it may not
+   * be merged with the records before it.
+   */
   takes(partition: string | undefined): boolean {
     if (partition !== undefined && partition !== this.#last) {
       this.#refuseMerge(partition)
@@ -49,7 +63,10 @@ export class PartitionFilter {
     return (this.#hasTaken = true)
   }
 
-  /** Throws InvalidInputError if the chosen partition or topic was not there. */
+  /**
+   * Call this at the end of the input. Throws InvalidInputError if the chosen partition or topic
+   * was not in it.
+   */
   end(): void {
     if (this.#choice.take === 'topic') this.#endTopic(this.#choice.name)
     if (this.#choice.take !== 'one' || this.#hasTaken) return
@@ -90,7 +107,10 @@ function mergeHint(partition: string): string {
   return `--from-partition ${shellQuoted(partition)} imports the records of one, --merge those of all`
 }
 
-/** Whether a record names a partition to which it can return in a log directory. */
+/**
+ * Whether a record's source is an ordinary partition name such as `orders-0`, so that it can go
+ * back to that partition in a log directory.
+ */
 export function isOfTopic(partition: string | undefined): boolean {
   return partition !== undefined && isLivePartitionFolder(partition)
 }

@@ -2,7 +2,10 @@ import { unescape } from 'node:querystring'
 import { RowBuffer } from './row-buffer.ts'
 import type { CellKind, Row } from './row.ts'
 
-/** A partition column of Spark or Hive. It is not in the files, but in the names of their directories, such as `region=eu`. */
+/**
+ * A partition column of a Spark or Hive table that is imported. Its value is not in the data files,
+ * but in the names of their directories, such as `region=eu`.
+ */
 export interface PathColumn {
   readonly name: string
   readonly text: string | null
@@ -10,10 +13,13 @@ export interface PathColumn {
 }
 
 const HIVE_NULL = '__HIVE_DEFAULT_PARTITION__'
-/** With a leading zero it stays text, because it may be a postal code. */
+/** Matches an integer. A text with a leading zero stays text, because it may be a postal code. */
 const INTEGER = /^(?:0|-?[1-9]\d*)$/
 
-/** The columns of each file, from the names of its directories. A column has numbers if it has an integer or a null for every file. */
+/**
+ * Returns the path columns of each file, given the names of the directories above each. A column is
+ * numeric if it has an integer or a null for every file.
+ */
 export function pathColumnsOf(files: readonly (readonly string[])[]): PathColumn[][] {
   const columns = files.map((directories) =>
     directories.flatMap((directory) => {
@@ -33,10 +39,14 @@ export function pathColumnsOf(files: readonly (readonly string[])[]): PathColumn
 
 const buffer = new RowBuffer()
 
-/** Returns the function that adds these columns to a row of `count` columns. Its result is valid until it is called again. */
+/**
+ * Returns a function that extends a row of `count` columns by the path columns. The extended row is
+ * valid until that function is called again.
+ */
 export function withPathColumns(count: number, columns: readonly PathColumn[]): (row: Row) => Row {
   const cells = columns.map(({ text }) => Buffer.from(text ?? ''))
-  // A partition that is text would be taken for the name of a partition directory.
+  // A numeric column `partition` must be JSON, because text in it would be taken for the name of a
+  // partition directory.
   const kinds = columns.map(({ name, text, isNumber }): CellKind =>
     text === null ? 'null' : isNumber && name === 'partition' ? 'json' : 'text',
   )

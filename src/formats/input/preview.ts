@@ -6,18 +6,18 @@ import type { RecordGroup, RecordGroups } from './record.ts'
 const MAX_RECORDS = 3
 const MAX_BYTES = 1024
 
-/** A record as a dry run shows it. */
+/** One of the first records of an import, as `import --dry-run` prints it. */
 export interface PreviewRecord {
-  /** Null if it gets the time of the import. */
+  /** The record's timestamp, or null if it will get the time of the import. */
   readonly timestamp: bigint | null
   readonly key: string | null | { readonly base64: string }
   readonly value: string | null | { readonly base64: string }
   readonly headerCount: number
-  /** The key or the value has more than 1 KiB, and only its beginning is here. */
+  /** Whether the key or the value exceeds 1 KiB, so that only its beginning is given. */
   readonly isCut: boolean
 }
 
-/** The same records. The first ones are added to `preview` as they pass. */
+/** Passes the records through unchanged, and adds the first few to `preview`. */
 export async function* withPreview(groups: RecordGroups, preview: PreviewRecord[]): RecordGroups {
   function* watched(group: RecordGroup): RecordGroup {
     for (const rows of group) {
@@ -43,7 +43,8 @@ function previewOf(table: InputTable, row: number): PreviewRecord {
 
 function startOf(bytes: Uint8Array): PreviewRecord['key'] {
   let end = MAX_BYTES
-  // A text that ended inside a character would be shown as base64.
+  // Cut at the start of a UTF-8 character, because text that ends inside one would be printed as
+  // base64.
   while (end > MAX_BYTES - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
   return encodeBytes(asBuffer(bytes).subarray(0, end), 'utf8')
 }

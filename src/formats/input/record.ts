@@ -1,3 +1,8 @@
+/**
+ * The stream of records that every input reader yields to `append` and `import`, and the errors and
+ * helpers that the readers share. Records are not objects, but ranges of rows in a reused
+ * `InputTable` (records/input-table.ts).
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { shortList } from '../../base/text/short-list.ts'
 import { type InputName, placeText } from '../../records/input-place.ts'
@@ -6,15 +11,19 @@ import { type Headers, type InputRows, type InputTable, VALUE } from '../../reco
 export const NO_HEADERS: Headers = []
 
 /**
- * The records of one piece of an input. Rows are valid until the next ones are asked for, and an invalid record is thrown after
- * those before it were used.
+ * The records that one chunk of the input holds, as ranges of rows. Each range is valid only until
+ * the next one is requested. If a record is invalid, the rows before it are yielded first, and then
+ * the error is thrown.
  */
 export type RecordGroup = Generator<InputRows, void, void>
 
-/** The records of an input. Use up a group before you ask for the next. */
+/** All records of an input. Consume each group completely before requesting the next. */
 export type RecordGroups = AsyncGenerator<RecordGroup, void, void>
 
-/** The rows that `takes` accepts by their kind. It is asked once for neighbours of the same kind, when those before them were used. */
+/**
+ * Filters a group. `kindOf` classifies each row, and `takes` decides for each run of consecutive
+ * rows of one kind. It is called only after the rows before that run have been consumed.
+ */
 export function* takenRows<Kind>(
   group: RecordGroup,
   kindOf: (table: InputTable, row: number) => Kind,
@@ -30,7 +39,10 @@ export function* takenRows<Kind>(
   }
 }
 
-/** Reads the first record, which stays part of the groups. */
+/**
+ * Peeks at the first record. The returned `groups` replace the given ones, and still include that
+ * record.
+ */
 export async function withFirst(groups: RecordGroups): Promise<{
   readonly first: (InputRows & { readonly partition: string | undefined }) | undefined
   readonly groups: RecordGroups
@@ -56,7 +68,10 @@ export async function withFirst(groups: RecordGroups): Promise<{
   return { first: undefined, groups }
 }
 
-/** Passes each note on once, because many files or rows would give the same. */
+/**
+ * Wraps `onNote` so that each distinct note is passed on only once, because many files or rows
+ * would repeat it.
+ */
 export function once(onNote: (text: string) => void): (text: string) => void {
   const noted = new Set<string>()
   return (text) => {
@@ -69,11 +84,11 @@ export function isEmptyLine(table: InputTable, row: number): boolean {
   return table.lengthOf(row, VALUE) === 0 && !table.hasKey(row)
 }
 
-/** A line or row of the input is not a record. */
+/** The error for a line or row of the input that is not a valid record. */
 export class InvalidLineError extends InvalidArgumentError {
-  /** From 1. */
+  /** The number of the line or row, counted from 1. */
   readonly lineNumber: number
-  /** The message without its place. */
+  /** The message without the file and line. */
   readonly reason: string
 
   constructor(lineNumber: number, message: string, cause?: unknown, hint?: string) {
@@ -83,20 +98,26 @@ export class InvalidLineError extends InvalidArgumentError {
   }
 }
 
-/** The error for a line or row whose contents are refused; any other error as it is. */
+/**
+ * Converts an InvalidArgumentError to an InvalidLineError at this line. Any other error is returned
+ * as it is.
+ */
 export function atLine(error: unknown, lineNumber: number): unknown {
   if (!(error instanceof InvalidArgumentError) || error instanceof InvalidLineError) return error
   return new InvalidLineError(lineNumber, error.message, error, error.hint)
 }
 
-/** Names the file and the unit of an error's line, unless it has a file already. Any other error stays as it is. */
+/**
+ * Adds the file, and the unit in which the input is counted (line, row or record), to an
+ * InvalidLineError that has no file yet. Any other error is returned as it is.
+ */
 export function inInput(error: unknown, { file, unit = 'line' }: InputName): unknown {
   if (!(error instanceof InvalidLineError) || error.file !== undefined) return error
   const place = placeText({ file, unit, line: error.lineNumber })
   return Object.assign(error, { file, message: `${place}: ${error.reason}` })
 }
 
-/** The same groups, with {@link inInput} for their errors. */
+/** Passes the groups through, and applies {@link withInputName} to their errors. */
 export async function* namingErrors(groups: RecordGroups, name: InputName): RecordGroups {
   function* recordsOf(group: RecordGroup): RecordGroup {
     try {
@@ -115,13 +136,13 @@ export async function* namingErrors(groups: RecordGroups, name: InputName): Reco
 const MAX_QUOTED_LENGTH = 60
 const MAX_LISTED = 20
 
-/** A name or a field of the input for a message: in quotes, and of a long one only the beginning. */
+/** Quotes a name or a field of the input for a message. A long one is cut to its beginning. */
 export function quoted(text: string): string {
   const isLong = text.length > MAX_QUOTED_LENGTH
   return JSON.stringify(isLong ? `${text.slice(0, MAX_QUOTED_LENGTH)}…` : text)
 }
 
-/** Names for a message: of many only the first ones. */
+/** Lists quoted names for a message. A long list is cut to its first names. */
 export function listed(names: readonly string[]): string {
   return shortList(names.map(quoted), MAX_LISTED)
 }

@@ -8,16 +8,23 @@ const QUOTE = 0x22
 const ZERO = 0x30
 const CAPACITY = 64 * 1024
 
-/** What JSON writes for each byte that it escapes. */
+/** The JSON escape of each byte, or undefined for a byte that needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const text = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
   return text.length === 1 ? undefined : text
 })
 const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
 
-/** Memory for what a reader makes of rows, such as their JSON. It is used again once they are no longer needed. */
+/**
+ * A growable buffer for the bytes that readers and serializers derive from input rows, such as
+ * their JSON or unescaped text. Its owner reuses it by resetting `length`, once those rows have
+ * been consumed.
+ */
 export class RowBuffer {
-  /** Bytes written so far. Whoever writes into {@link reserve}'s buffer advances it. */
+  /**
+   * The number of bytes written so far. A caller that writes directly into {@link reserve}'s buffer
+   * must advance it.
+   */
   length = 0
   #views: Views
 
@@ -25,12 +32,12 @@ export class RowBuffer {
     this.#views = new Views(unpooledBuffer(capacity))
   }
 
-  /** The buffer as it is now. Writing may replace it. */
+  /** The current memory. A write may replace it by a larger one. */
   get views(): Views {
     return this.#views
   }
 
-  /** The buffer, with room for `count` more bytes after {@link length}. */
+  /** Makes room for `count` more bytes after {@link length}, and returns the whole buffer. */
   reserve(count: number): Buffer {
     const { bytes } = this.#views
     if (this.length + count <= bytes.length) return bytes
@@ -38,16 +45,20 @@ export class RowBuffer {
     return this.#views.bytes
   }
 
-  /** What was written from `start` on. */
+  /** Returns a view of the bytes in `[start, end)`, by default up to the last one written. */
   since(start: number, end = this.length): Uint8Array {
     return this.#views.of(start, end)
   }
 
-  /** Makes what was written from `start` on a field of the table's next row. */
+  /**
+   * Makes the bytes in `[start, end)` the key or value of the table's next row, without copying
+   * them.
+   */
   place(start: number, to: InputTable, field: Field, end = this.length): void {
     to.setRange(to.count, field, this.#views, start, end - start)
   }
 
+  /** Appends `length` bytes of `source`, from `start` on. */
   range(source: Views, start: number, length: number): void {
     this.reserve(length)
     this.length = copyRange(source, start, length, this.#views, this.length)
@@ -61,7 +72,7 @@ export class RowBuffer {
     this.length += this.reserve(Buffer.byteLength(text)).write(text, this.length)
   }
 
-  /** A short text of ASCII. */
+  /** Appends a short ASCII text. */
   ascii(text: string): void {
     const target = this.reserve(text.length)
     let at = this.length
@@ -69,7 +80,10 @@ export class RowBuffer {
     this.length = at
   }
 
-  /** The whole part of a number below 2^31, with zeros before it up to `width` digits. */
+  /**
+   * Appends the integer part of a number below 2^31 in decimal, padded with leading zeros to
+   * `width` digits.
+   */
   digits(value: number, width: number): void {
     let count = 1
     for (let power = 10; power <= value || count < width; power *= 10) count++
@@ -84,13 +98,16 @@ export class RowBuffer {
   bytes(source: Uint8Array): void {
     const target = this.reserve(source.length)
     const at = this.length
-    // A call of `set` takes as long as a loop over some ten bytes.
+    // A call of `set` takes as long as a loop over about ten bytes.
     if (source.length > 10) target.set(source, at)
     else for (let i = 0; i < source.length; i++) target[at + i] = source[i] ?? 0
     this.length = at + source.length
   }
 
-  /** UTF-8 as a string of JSON, with the escapes of `JSON.stringify`. Returns whether all of it is ASCII. */
+  /**
+   * Appends UTF-8 as a JSON string, with the escapes of `JSON.stringify`. Returns whether all of it
+   * is ASCII.
+   */
   jsonString(source: Uint8Array, start = 0, end = source.length): boolean {
     let target = this.reserve(end - start + 2)
     let at = this.length
@@ -115,19 +132,20 @@ export class RowBuffer {
   }
 }
 
-/** A column in the JSON object of a row. */
+/** A table's column as a member of the JSON object that a row becomes. */
 export interface JsonMember {
   readonly column: number
-  /** All that stands before its value, such as `,"name":`. */
+  /** The text before the member's value, such as `,"name":`. */
   readonly prefix: Views
   readonly prefixBytes: number
 }
 
 /**
- * The members of the JSON object that a row becomes. Names that are integers come first, as in every object of JavaScript: records
- * that were imported earlier have them so, and the same file must give the same bytes.
+ * Returns the members of the JSON object that a row becomes. Names that are integers come first, as
+ * in every JavaScript object. Keep that order: records that were imported earlier have it, and the
+ * same file must give the same bytes.
  *
- * @param names undefined for a column that is left out
+ * @param names The names of the columns; undefined for a column that is left out.
  */
 export function jsonMembersOf(names: readonly (string | undefined)[]): JsonMember[] {
   const entries = names.flatMap((name, column) =>

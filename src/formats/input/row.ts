@@ -1,7 +1,7 @@
 import type { Field, InputTable } from '../../records/input-table.ts'
 
 /**
- * What a cell holds:
+ * The kind of a cell's contents:
  *
  *   null   nothing
  *   text   UTF-8, which an encoding such as base64 may apply to
@@ -10,25 +10,35 @@ import type { Field, InputTable } from '../../records/input-table.ts'
  */
 export type CellKind = 'null' | 'text' | 'bytes' | 'json'
 
-/** The current row of a table in any format. What it returns is valid until the reader goes on to the next row. */
+/**
+ * The current row of an input table, as the readers of CSV, JSON and Parquet present it to
+ * formats/input/table.ts, which makes a record of it. Returned bytes are valid until the reader
+ * moves to the next row. The optional `place…` methods are fast paths that avoid a copy.
+ */
 export interface Row {
   kindOf(column: number): CellKind
-  /** The bytes of a cell that is not null. */
+  /** Returns the bytes of a cell that is not null. */
   bytesOf(column: number): Uint8Array
-  /** A cell of the kind `json` as a key or value, if that differs from how it is written. */
+  /**
+   * Returns a cell of the kind `json` in the form that is stored as a key or value, if that differs
+   * from how it is written.
+   */
   jsonOf?(column: number): Uint8Array
   /** Whether a cell of the kind `bytes` holds JSON. */
   isJson?(column: number): boolean
-  /** All columns as one JSON object. */
+  /** Returns all columns as one JSON object. */
   json(): Uint8Array
-  /** Makes {@link bytesOf} a cell of text a field of the table's next row, without a copy. */
+  /** Makes the bytes of a text cell the key or value of the next row of `to`, without a copy. */
   placeText?(column: number, to: InputTable, field: Field): void
-  /** Makes a cell the headers of the table's next row, if they are pairs of UTF-8 that are encoded already. Returns whether it did. */
+  /**
+   * Makes a cell the headers of the next row of `to`, if the reader has already encoded them from
+   * pairs of UTF-8. Returns whether it did.
+   */
   placeHeaders?(column: number, to: InputTable): boolean
-  /** Makes {@link json} the value of the table's next row, without a copy. */
+  /** Makes the result of {@link json} the value of the next row of `to`, without a copy. */
   placeJson?(to: InputTable): void
-  /** Milliseconds since 1970, if the type of the cell tells that it is a time or an integer. */
+  /** Returns a cell as milliseconds since 1970, if its type is a time or an integer. */
   timeOf?(column: number): bigint | undefined
-  /** Whether the type of a column is a time, which has its own unit. */
+  /** Whether the column's type is a time, which has its own unit. */
   isTime?(column: number): boolean
 }

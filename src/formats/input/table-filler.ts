@@ -3,14 +3,18 @@ import { type InputRecord, InputTable } from '../../records/input-table.ts'
 import type { RecordGroup } from './record.ts'
 
 /**
- * Lets a reader fill one table again and again. The reader is ahead of the append, so its notes and its error wait until the rows
- * before them were used.
+ * Lets an input reader fill one `InputTable` repeatedly, and yields the rows of each filling. The
+ * reader runs ahead of the append, so its notes for the user and its error are delayed until the
+ * rows before them have been consumed.
  */
 export class TableFiller {
   readonly input: InputName
   readonly #table = new InputTable()
   readonly #onNote: ((text: string) => void) | undefined
-  /** The notes of the filling that is going on. */
+  /**
+   * The notes of the current filling, each with the row that it precedes. Undefined between
+   * fillings.
+   */
   #notes: { readonly row: number; readonly text: string }[] | undefined
   #hasFirstRow = false
 
@@ -19,17 +23,23 @@ export class TableFiller {
     this.#onNote = onNote
   }
 
-  /** The reader gives its notes to this function. */
+  /** The function to which the reader passes its notes. */
   readonly onNote = (text: string): void => {
     if (this.#notes === undefined) this.#onNote?.(text)
     else this.#notes.push({ row: this.#table.count, text })
   };
 
-  /** @param fill adds rows until the table is full or it has no more; it is called again after a full table */
+  /**
+   * Yields the rows that `fill` adds.
+   *
+   * @param fill Adds rows until the table is full or it has no more. It is called again after each
+   * full table.
+   */
   *rows(fill: (table: InputTable) => void): RecordGroup {
     const table = this.#table
     for (let hasMore = true; hasMore;) {
-      // The first record decides about an import, and must do so before later ones change what the reader has found out.
+      // The first filling has room for only one row. The first record decides how an import
+      // proceeds, and it must do so before later rows change the reader's state.
       table.clear(this.#hasFirstRow ? undefined : 1)
       this.#notes = []
       const notes = this.#notes
@@ -53,7 +63,7 @@ export class TableFiller {
     }
   }
 
-  /** The rows of records that are objects. */
+  /** Yields the rows of records that are given as objects. */
   rowsOf(records: Iterable<InputRecord>): RecordGroup {
     const iterator = records[Symbol.iterator]()
     return this.rows((table) => {

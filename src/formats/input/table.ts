@@ -32,33 +32,59 @@ import type { Row } from './row.ts'
 import { TimeColumn } from './time-column.ts'
 import type { TimeUnit } from './timestamp.ts'
 
-/** How rows become records, in every format. */
+/** The options that control how rows become records, in every input format. */
 export interface TableOptions extends OriginOptions {
-  /** Undefined where only records are accepted, and no other tables. */
+  /**
+   * The columns that the user has chosen. Undefined where only records are accepted, as in
+   * `append`, and no other tables.
+   */
   readonly columns: ColumnChoice | undefined
-  /** Of keys and values that are text, unless the table has columns that say it. */
+  /**
+   * The encodings of keys and values that are text, unless the table has columns that name them.
+   */
   readonly encodings: Encodings
-  /** It keeps the order of day and month for the whole input. */
+  /**
+   * The parser of dates with the year last. It is shared, so that the whole input has one order of
+   * day and month.
+   */
   readonly dates?: YearLastDates | undefined
-  /** Of the timestamps that are numbers. */
+  /** The unit of timestamps that are numbers. */
   readonly timeUnit?: TimeUnit | undefined
-  /** For an input of several tables, of which all or none have times. */
+  /**
+   * The reader of timestamps, if several tables of one input share it, because all or none of their
+   * rows must have times.
+   */
   readonly times?: TimeColumn | undefined
-  /** For files, whose records are taken back if their end shows that no object has a named field. */
+  /**
+   * Tracks whether a field that a flag names occurs in any JSON object. It is given only for files,
+   * whose records are rolled back if the field never occurs.
+   */
   readonly namedFields?: NamedFields | undefined
-  /** They are added to each row, unless it has a column of that name. */
+  /**
+   * The columns from directory names such as `region=eu`. Each is added to every row, unless the
+   * table has a column of that name.
+   */
   readonly pathColumns?: readonly PathColumn[] | undefined
-  /** Rows of text may be as large as those of an export. */
+  /** Whether text rows may be as large as those of an export. */
   readonly hasLargeRows?: boolean | undefined
-  /** What the file says about the decoders that have changed its keys and values. */
+  /**
+   * The decoders that have changed the keys and values, according to the metadata of an exported
+   * file.
+   */
   readonly decoders?: Decoders | undefined
   readonly onNote: (text: string) => void
   readonly onDecided?: ((decisions: ImportDecisions) => void) | undefined
 }
 
-/** The fields that hold a name or a word are not read beyond this. */
+/**
+ * The most bytes that are read of a cell that holds a name or a keyword, such as a topic or an
+ * encoding.
+ */
 const MAX_WORD_BYTES = 1024
-/** How `read` prints the decoded key of a coordinator's record, and the value of a metadata record. */
+/**
+ * The patterns of how `read` prints the decoded key of a coordinator's record, and the value of a
+ * metadata record.
+ */
 const INTERNAL_RECORD = {
   key: /^\{\s*"type":\s*"\w+",\s*"data":\s*\{/,
   value: /^\{\s*"type":\s*"\w+Record",\s*"version":\s*\d+,\s*"data":\s*\{/,
@@ -67,9 +93,10 @@ const MAX_START_BYTES = 128
 const JSON_NULL = Buffer.from('null')
 
 /**
- * Makes records of the rows of one table. It decides which columns become the key, the value and
- * the headers, so that CSV, JSON and Parquet have the same rules. All methods throw
- * InvalidArgumentError.
+ * Converts the rows of one input table to records, so that CSV, JSON and Parquet follow the same
+ * rules. The table's `Layout` (formats/input/columns.ts) says which columns become the key, the
+ * value, the timestamp and the headers. All methods throw InvalidArgumentError for input that they
+ * refuse.
  */
 export class Table {
   readonly dates: YearLastDates
@@ -77,20 +104,27 @@ export class Table {
   readonly #names: readonly (string | undefined)[]
   readonly #withPathColumns: ((row: Row) => Row) | undefined
   readonly #origin: TableOrigin | undefined
-  /** The parts that may be decoded, although neither a schema nor a flag says what becomes of them. */
+  /**
+   * The parts that an export may hold in decoded form, and for which neither a schema nor a flag
+   * says what to do. Each row is checked for them, and refused if they are decoded.
+   */
   readonly #mayBeDecoded: readonly ('key' | 'value')[]
   #isAnnounced = false
   #hasHadHeaders = false
   readonly #times: TimeColumn
   readonly #options: TableOptions
   readonly #headerEncoding: Encoding
-  /** The last text of each column that seldom changes, so that it does not become a new string for each row. */
+  /**
+   * The last text of each column that seldom changes, so that no new string is made for each row.
+   */
   readonly #words: ({ readonly bytes: Uint8Array; readonly text: string } | undefined)[] = []
   #partition: { topic?: unknown; partition?: unknown; name?: string | undefined } = {}
 
   /**
-   * @param names undefined for an empty column
-   * @param headerEncoding of the values of headers, unless the table has a column that says it
+   * @param names The names of the columns; undefined for an empty column.
+   *
+   * @param headerEncoding The encoding of header values, unless the table has a column that names
+   * it.
    */
   constructor(
     names: readonly (string | undefined)[],
@@ -126,15 +160,17 @@ export class Table {
     return this.#layout
   }
 
-  /** The error for a field that a flag names, and that no object has. */
+  /** Returns the error for a field that a flag names, but that no JSON object of the input has. */
   absentError(field: ChosenField): InvalidArgumentError {
     const more = field === 'key' ? '; without --key-column the keys are null' : ''
     return absentColumn(this.#options.columns?.[field] ?? field, this.#names, more)
   }
 
   /**
-   * Tells the user what becomes of the columns, once. Throws if that would lose data.
-   * @param isFirst false for a later object of JSON, which may omit a null key
+   * Checks the layout, and reports it to `onDecided` and its dropped columns to `onNote`. Only the
+   * first call has an effect. Throws if the layout would lose data.
+   *
+   * @param isFirst False for a later JSON object, which may omit a null key.
    */
   announce(dropped = this.#layout.dropped, isFirst = true): void {
     if (this.#isAnnounced) return
@@ -179,7 +215,10 @@ export class Table {
     )
   }
 
-  /** A null value deletes its key from a compacted topic, so the input has to state it. */
+  /**
+   * Returns the error for a row without a value. A null value deletes its key from a compacted
+   * topic, so the input must state it explicitly.
+   */
   #absentValue(): InvalidArgumentError {
     const name = this.#options.columns?.value
     if (name === undefined) {
@@ -197,7 +236,8 @@ export class Table {
   }
 
   #droppedData(): InvalidArgumentError {
-    // A whole row gives its record a time only from a column that is named.
+    // With `--whole-row`, timestamps are taken only from a column that a flag names, so the hint
+    // needs that flag too.
     const time = this.#names[this.#layout.timestamp]
     const isNamed = this.#options.columns?.timestamp !== undefined
     const timeFlag = time === undefined || isNamed ? '' : ` --timestamp-column ${shellQuoted(time)}`
@@ -213,7 +253,7 @@ export class Table {
     return this.#options.columns === undefined ? '"kafkats import" with --whole-row' : '--whole-row'
   }
 
-  /** Adds the record of a row. */
+  /** Adds the record of a row to `to`. `line` is the row's number in the input, for messages. */
   add(own: Row, line: number, to: InputTable): void {
     const row = this.#withPathColumns?.(own) ?? own
     const layout = this.#layout
@@ -298,7 +338,11 @@ export class Table {
     return row.jsonOf?.(column) ?? bytes
   }
 
-  /** Whether a key or value is there although its cell is null. JSON says so in a field, and a typed column has it as undecoded. */
+  /**
+   * Whether a null cell stands for a key or value that was decoded to JSON's `null`, and not for a
+   * missing one. A JSON export says so in `hasKey` or `isTombstone`, and a typed export has `null`
+   * in its column of undecoded bytes.
+   */
   #isDecodedNull(row: Row, part: 'key' | 'value'): boolean {
     const { key, value, undecodedKey, undecodedValue, hasKey, isTombstone } = this.#layout
     const column = part === 'key' ? key : value
@@ -351,7 +395,7 @@ export class Table {
     } catch (error) {
       const isGuess = this.#layout.areHeadersGuessed && !this.#hasHadHeaders
       if (!(error instanceof InvalidArgumentError) || !isGuess) throw error
-      // The column is not what its name suggested.
+      // The column holds no headers, although its name suggested that, so it is dropped.
       const hint = error.hint === undefined ? '' : `; ${error.hint}`
       this.#options.onNote(
         `${error.message}, so the column ${quoted(this.#names[column] ?? '')} is left out${hint}`,
@@ -362,6 +406,10 @@ export class Table {
     }
   }
 
+  /**
+   * Whether decoded text is accepted for the part, because it has a schema or the user has chosen
+   * its column.
+   */
   #takesDecoded(part: 'key' | 'value'): boolean {
     const { schemas, columns } = this.#options
     return schemas?.[part] === true || columns?.[part] !== undefined
@@ -391,7 +439,7 @@ export class Table {
     return this.#partition.name
   }
 
-  /** Only a commit or an abort writes control records. */
+  /** Refuses an exported control record. Only a commit or an abort may write one. */
   #refuseControl(row: Row): void {
     const word = this.#wordOf(row, this.#layout.isControl)
     if (word === undefined || word === 'false' || /^(?:false|0|)$/i.test(word)) return
@@ -400,6 +448,10 @@ export class Table {
     })
   }
 
+  /**
+   * Returns the text of a short cell, such as a topic or an encoding, or undefined if the cell is
+   * null or the column is -1.
+   */
   #wordOf(row: Row, column: number): string | undefined {
     if (column === -1 || row.kindOf(column) === 'null') return undefined
     const bytes = row.bytesOf(column)
@@ -415,14 +467,20 @@ function columnsText(names: readonly string[]): string {
   return `the ${names.length === 1 ? 'column' : 'columns'} ${listed(names)}`
 }
 
-/** A null can still get the text of `--key`. */
+/**
+ * Returns the form of a cell for the encoder. A null counts as text, because `--key` may still
+ * replace it by text.
+ */
 function formOf(row: Row, column: number, table: TableOrigin): Form {
   const kind = column === -1 ? 'null' : row.kindOf(column)
   if (kind === 'null' || table.text !== undefined) return 'text'
   return kind === 'json' || (kind === 'bytes' && row.isJson?.(column) === true) ? 'json' : 'string'
 }
 
-/** A name, or a tree of names. A cell of text may hold the JSON of a tree. */
+/**
+ * Parses a `keyType` or `valueType` cell, which holds a type's name or a tree of names. A text cell
+ * may hold the JSON of a tree.
+ */
 function typeNamesOf(row: Row, column: number): unknown {
   if (column === -1 || row.kindOf(column) === 'null') return undefined
   const bytes = asBuffer(row.bytesOf(column))
@@ -447,7 +505,10 @@ function notBytes(json: Uint8Array, field: 'key' | 'value'): InvalidArgumentErro
   )
 }
 
-/** Throws if a row that was printed from a log shows that its record had other bytes than this JSON. */
+/**
+ * Throws if a row that was printed from a log shows that the original record had other bytes than
+ * this JSON.
+ */
 function refuseOtherBytes(json: Uint8Array, field: 'key' | 'value', encoding: CellEncoding): void {
   if (encoding === 'hex' || encoding === 'base64') {
     throw new InvalidArgumentError(

@@ -1,3 +1,8 @@
+/**
+ * Drives the readers of the text formats. It converts an input's chunks to UTF-8, and presents them
+ * to a `TextReader` as a window: one buffer with the bytes that the reader left last time, followed
+ * by the new chunk.
+ */
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 import { grownBuffer } from '../../base/bytes/grown-buffer.ts'
 import { Views } from '../../base/bytes/views.ts'
@@ -15,30 +20,44 @@ export const LINE_END = Buffer.from([LINE_FEED])
 /** An incomplete row of up to this size is parsed again with every chunk. */
 const SMALL_ROW_BYTES = 4096
 
-/** A shorter input does not repay loading WebAssembly. */
+/**
+ * The size of a window from which the readers use their loops in WebAssembly. A shorter input does
+ * not repay loading the module.
+ */
 export const LOOP_FROM_BYTES = 4096
 
-/** Parses a format of text. It never sees half a character, or a byte order mark. */
+/**
+ * The parser of one text format. It is never given half a character, or the input's byte order
+ * mark.
+ */
 export interface TextReader {
   /**
-   * Adds the records of the complete rows from {@link position} on, until the table is full. What it leaves is given to it again.
+   * Adds the records of the complete rows from {@link position} on, until the table is full. The
+   * bytes that it leaves are passed to it again in the next window.
    *
-   * @param isLast nothing follows, so it must fill the table, use all bytes or throw
+   * @param isLast Whether the input ends with this window. The reader must then fill the table,
+   * consume all bytes, or throw.
    */
   read(window: Views, isLast: boolean, to: InputTable): void
-  /** Where the bytes begin that `read` has left. It is set to 0 for a new window. */
+  /**
+   * The position in the window of the first byte that `read` has not consumed. The caller sets it
+   * to 0 for each new window.
+   */
   position: number
-  /** The line at {@link position}, from 1. */
+  /** The number of the line at {@link position}, counted from 1. */
   readonly line: number
-  /** What ends a line; {@link LINE_END} by default. */
+  /** The bytes that end a line. The default is {@link LINE_END}. */
   readonly delimiter?: Buffer
-  /** {@link MAX_ROW_BYTES} by default. */
+  /** The limit on the size of a row. The default is {@link MAX_ROW_BYTES}. */
   readonly maxRowBytes?: number | undefined
-  /** What to say of a row that is too long. */
+  /** The hint of the error for a row above that limit. */
   readonly longRowHint?: string | undefined
 }
 
-/** The chunks of an input as UTF-8. Throws CharsetError, which {@link recordsIn} completes with its line. */
+/**
+ * Yields the chunks of an input as UTF-8. Throws CharsetError, to which {@link recordsIn} adds the
+ * line.
+ */
 export async function* asUtf8(
   input: Input,
   charset: string | undefined,
@@ -48,11 +67,15 @@ export async function* asUtf8(
   yield* converter.end()
 }
 
-/** The chunks of an input that need not be text. Only a byte order mark changes them: it is left out, and UTF-16 becomes UTF-8. */
+/**
+ * Yields the chunks of an input that need not be text. Only a byte order mark changes them: the
+ * mark is dropped, and UTF-16 is converted to UTF-8.
+ */
 export async function* withoutMark(input: Input): AsyncGenerator<Buffer, void, void> {
   const start = await startWithMark(input)
   const charset = getBOMEncoding(start)
-  // Binary data may begin like UTF-16, whose line ends and ASCII have NULs.
+  // Binary data may begin like the mark of UTF-16. Real UTF-16 also has NULs, in its line ends and
+  // ASCII characters.
   if (charset?.startsWith('utf-16') && start.includes(0)) return yield* asUtf8(input, undefined)
   let skipped = charset === 'utf-8' ? UTF8_MARK.length : 0
   for await (const chunk of input.chunks()) {
@@ -61,13 +84,16 @@ export async function* withoutMark(input: Input): AsyncGenerator<Buffer, void, v
   }
 }
 
-/** A short first line of a pipe must not wait for the second, so only what may be a byte order mark waits for more bytes. */
+/**
+ * Peeks at enough of the input to see a byte order mark. It waits for more bytes only if the first
+ * may begin one, because a short first line in a pipe must not wait for the second.
+ */
 async function startWithMark(input: Input): Promise<Buffer> {
   const start = await input.start()
   return (start[0] ?? 0) < UTF8_MARK.readUInt8() ? start : input.start(UTF8_MARK.length + 1)
 }
 
-/** The same text with LF in place of each CR LF. */
+/** Replaces each CR LF by LF, also across chunks. */
 export async function* withoutReturns(
   chunks: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, void> {
@@ -84,7 +110,10 @@ export async function* withoutReturns(
   yield Buffer.from(held)
 }
 
-/** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
+/**
+ * Feeds the chunks of a text to a reader, through one reused buffer, and yields its records. Throws
+ * InvalidLineError for a row above the limit.
+ */
 export async function* recordsIn(
   chunks: AsyncIterable<Buffer>,
   reader: TextReader,
@@ -94,7 +123,7 @@ export async function* recordsIn(
   const { delimiter = LINE_END } = reader
   let buffer: Buffer = Buffer.alloc(0)
   let length = 0
-  /** The bytes at the start of the buffer that the reader has left. */
+  /** The bytes at the start of the buffer that the reader has not consumed. */
   let left = buffer
   let leftHasLines = false
   function* read(isLast: boolean): Generator<RecordGroup, void, void> {

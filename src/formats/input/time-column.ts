@@ -7,9 +7,15 @@ import { InvalidLineError, quoted } from './record.ts'
 import type { Row } from './row.ts'
 import { timestampOf, timeTextOf, type TimeUnit } from './timestamp.ts'
 
-/** The milliseconds from 2001 to 2286, which no seconds and no date without separators can be. */
+/**
+ * The milliseconds of the years 2001 to 2286. Neither a time in seconds nor a date without
+ * separators is in this range, so such a number needs no check.
+ */
 const [MIN_PLAIN, MAX_PLAIN] = [10n ** 12n, 10n ** 13n]
-/** The times of our days in other units. As milliseconds they are in 1970, or in more than 30,000 years. */
+/**
+ * The patterns of present-day times in other units. As milliseconds they would be in 1970, or more
+ * than 30,000 years from now.
+ */
 const OTHER_UNITS = [
   [/^\d{9,10}$/, 'seconds', 's'],
   [/^[1-3]\d{15}$/, 'microseconds', 'us'],
@@ -19,7 +25,10 @@ const COMPACT_DATE =
   /^((?:19|20)\d\d)(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/
 const [MONTH, DAY] = ['(?:0[1-9]|1[0-2])', String.raw`(?:0[1-9]|[12]\d|3[01])`]
 const TIME_OF_DAY = String.raw`(?:[01]\d|2[0-3])[0-5]\d[0-5]\d`
-/** Many numbers have one of these forms by chance, so only a column of them shows dates. A spreadsheet drops a leading zero. */
+/**
+ * Matches other dates without separators, also those whose leading zero a spreadsheet has dropped.
+ * Many numbers have such a form by chance, so it counts only if the whole sample has it.
+ */
 const OTHER_DATE = new RegExp(
   `^(?:${[
     String.raw`\d\d${MONTH}${DAY}`,
@@ -29,14 +38,20 @@ const OTHER_DATE = new RegExp(
     String.raw`[1-9]${DAY}(?:19|20)\d\d`,
   ].join('|')})$`,
 )
-/** A spreadsheet counts the days from 2009 to 2036 with these numbers. */
+/** Matches the day numbers that a spreadsheet gives to the years 2009 to 2036. */
 const DAY_NUMBER = /^4\d{4}$/
-/** A text with this may be a time in a form that is not read, so it is never passed over. */
+/**
+ * Matches text that may be a time in an unsupported form. Such a cell is an error, and is never
+ * taken for "no timestamp".
+ */
 const LIKE_TIME = /\d{4}|\d[-./:]\d/
 const NO_TIMES_HINT = `--timestamp-column '' gives all records the time of the import`
 
 interface TimeOptions {
-  /** Undefined for `append`, whose flag `--timestamp` is for the records that have no time. */
+  /**
+   * The columns that the user has chosen. Undefined for `append`, which allows rows without a time,
+   * because its flag `--timestamp` fills them.
+   */
   readonly columns: ColumnChoice | undefined
   readonly timeUnit?: TimeUnit | undefined
   readonly onNote: (text: string) => void
@@ -44,8 +59,9 @@ interface TimeOptions {
 }
 
 /**
- * Reads the times of one file. Either all of its rows have a time or none has, and numbers are milliseconds unless the user
- * names a unit. Rows that were printed from a log have what the log had, so they are not checked.
+ * Reads the timestamps of one input file, and refuses those that are probably mistakes. Either all
+ * of the rows have a time or none has, and numbers must look like milliseconds unless the user
+ * names a unit. Rows that were printed from a log keep the log's timestamps without these checks.
  */
 export class TimeColumn {
   readonly #options: TimeOptions
@@ -57,12 +73,15 @@ export class TimeColumn {
     this.#options = options
   }
 
-  /** Takes the cells of the column in the first rows, where a reader has them ahead. */
+  /** Sets the column's cells in the first rows, if the reader has sampled them. */
   preview(cells: readonly string[]): void {
     this.#sample = cells
   }
 
-  /** Milliseconds since 1970; undefined for a row without a time. Throws InvalidArgumentError. */
+  /**
+   * Returns a row's timestamp in milliseconds since 1970, or undefined if it has none. Throws
+   * InvalidArgumentError.
+   */
   read(
     row: Row,
     line: number,
@@ -90,7 +109,10 @@ export class TimeColumn {
     )
   }
 
-  /** A column that only its name has suggested may hold words instead of times. */
+  /**
+   * Parses a cell. A column that was chosen only because of its name may hold words instead of
+   * times, and then gives undefined.
+   */
   #timeOf(row: Row, column: number, dates: YearLastDates): bigint | undefined {
     try {
       return timestampOf(row, column, dates, this.#options.timeUnit)
@@ -106,7 +128,7 @@ export class TimeColumn {
   }
 
   #noteNoTime(name = ''): void {
-    // An error follows, which the note would contradict.
+    // A later row has a time, and will cause an error that this note would contradict.
     if (this.#sample.some((cell) => LIKE_TIME.test(cell))) return
     this.#options.onDecided?.({ timestampColumn: undefined })
     this.#options.onNote(
@@ -116,7 +138,8 @@ export class TimeColumn {
 
   #refuseOtherUnit(row: Row, column: number, time: bigint): void {
     const text = timeTextOf(row, column)
-    // A date in January 1970 is as small, and means what it says.
+    // A cell that is written or typed as a date may be as small, if it is in January 1970, and is
+    // not ambiguous.
     if (Number.isNaN(Number(text)) || row.isTime?.(column) === true) return
     const digits = /^\d+$/.test(text) ? text : String(time)
     const [, name, unit] = OTHER_UNITS.find(([form]) => form.test(digits)) ?? []

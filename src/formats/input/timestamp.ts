@@ -1,3 +1,4 @@
+/** Parses the cell of an input table that holds a record's timestamp. */
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { parseDateTime } from '../../base/text/date-time.ts'
@@ -9,18 +10,20 @@ export const TIME_UNITS = ['s', 'ms', 'us', 'ns'] as const
 
 export type TimeUnit = (typeof TIME_UNITS)[number]
 
-/** The power of ten that makes milliseconds of each unit. */
+/** The power of ten by which each unit is multiplied to get milliseconds. */
 const EXPONENTS: Readonly<Record<TimeUnit, number>> = { s: 3, ms: 0, us: -3, ns: -6 }
 const DECIMAL = /^(-?\d+)(?:[.,](\d+))?(?:e([-+]?\d\d?))?$/i
 const ZERO = 0x30
-/** A number of up to so many digits is exact as a double. */
+/** The most digits of an integer that a double always holds exactly. */
 const EXACT_DIGITS = 15
-/** No time is longer. */
+/** The most bytes that are read of a cell, because no valid time is longer. */
 const MAX_TIME_BYTES = 100
 
 /**
- * The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError.
- * @param unit of a number; without it, a number must be whole milliseconds
+ * Returns the milliseconds since 1970 that a cell holds, as a number or as a date, or undefined if
+ * it is empty. Throws InvalidArgumentError.
+ *
+ * @param unit The unit of numbers. Without it, a number must be whole milliseconds.
  */
 export function timestampOf(
   row: Row,
@@ -38,7 +41,8 @@ export function timestampOf(
   const ms = digitsOf(bytes, 0, bytes.length)
   if (ms !== undefined) return ms
   const text = timeTextOf(row, column)
-  // A spreadsheet rounds the numbers that it shows with an exponent, but JSON does not.
+  // An exponent is accepted only in JSON, because a spreadsheet rounds the numbers that it displays
+  // with one.
   if (kind === 'json' && /e/i.test(text) && Number.isSafeInteger(Number(text)))
     return BigInt(Number(text))
   return parseTimestamp(text, dates)
@@ -48,13 +52,16 @@ export function timeTextOf(row: Row, column: number): string {
   return asBuffer(row.bytesOf(column)).toString('utf8', 0, MAX_TIME_BYTES).trim()
 }
 
-/** The milliseconds of a number in a unit, without what is finer; undefined for any other cell. A double would lose digits. */
+/**
+ * Converts a number in `unit` to milliseconds, and drops finer digits. Returns undefined for any
+ * other cell. It computes with bigints, because a double would lose digits.
+ */
 function scaledTimeOf(row: Row, column: number, unit: TimeUnit): bigint | undefined {
   if (row.isTime?.(column) === true) return undefined
   const text = timeTextOf(row, column)
   const [, whole, fraction = '', exponent] = DECIMAL.exec(text) ?? []
   if (whole === undefined) return undefined
-  // A spreadsheet writes a capital E, and has rounded the number.
+  // A capital E outside JSON shows a number that a spreadsheet has rounded.
   if (exponent !== undefined && row.kindOf(column) !== 'json' && text.includes('E'))
     return undefined
   const digits = BigInt(whole + fraction)
@@ -64,10 +71,16 @@ function scaledTimeOf(row: Row, column: number, unit: TimeUnit): bigint | undefi
   throw new InvalidArgumentError(`timestamp ${quoted(text)} is too large for the unit ${unit}`)
 }
 
-/** Neighbours often have the same time, and a bigint is slow to make. */
+/**
+ * The last result of `digitsOf`. Neighbouring rows often have the same time, and a bigint is slow
+ * to create.
+ */
 const last = { value: 0, bigint: 0n }
 
-/** The integer in a range that has nothing but a few digits. */
+/**
+ * Parses `[start, end)` as an integer if it consists of 1 to 15 digits. Otherwise returns
+ * undefined.
+ */
 export function digitsOf(bytes: Uint8Array, start: number, end: number): bigint | undefined {
   if (end === start || end - start > EXACT_DIGITS) return undefined
   let value = 0

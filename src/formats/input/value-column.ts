@@ -1,16 +1,21 @@
 import type { TableOptions } from './table.ts'
 
-/** Whether a cell is a number or a text, and neither nested JSON nor an encoded value. */
+/**
+ * Whether a cell is a number or plain text, and neither nested JSON nor a value that begins with a
+ * schema id.
+ */
 export function isPlainCell(text: string): boolean {
   return /^\s*[^\s{[]/.test(text) && text.charCodeAt(0) > 1 && text !== 'null'
 }
 
 /**
- * A column `value` can hold whole values, or a schema's field of that name. Where the names of the
- * columns allow both, its contents decide, because a whole value would be an object.
+ * Resolves an ambiguity in a table that is imported with a value schema. A column `value` can hold
+ * whole values, or the schema's field of that name. If the column names allow both, the contents
+ * decide: a whole value would be an object, so plain cells mean that the whole row is the value.
  *
- * @param isPlain whether a column is known to hold no objects
- * @returns the options for the table
+ * @param isPlain Whether a column is known to hold no objects.
+ *
+ * @returns The options for the table, with `isWholeRow` set in that case.
  */
 export function withValueColumn<Options extends TableOptions>(
   options: Options,

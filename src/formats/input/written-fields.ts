@@ -3,14 +3,21 @@ import type { Encoding, Encodings } from '../../sources/read/record-json.ts'
 import { decodeBytes } from '../encoding.ts'
 import { atLine, type RecordGroup, type RecordGroups } from './record.ts'
 
-/** How keys and values are written in an input. */
+/**
+ * How the user says that keys and values are written in the input of an `append`: in which
+ * encodings, such as base64, and with which text for a null.
+ */
 export interface FieldNotation {
   readonly encodings: Encodings
-  /** The text of a null. It is not in the encoding. */
+  /** The text that stands for a null. It is compared as it is, before any decoding. */
   readonly nullMarker: Buffer | undefined
 }
 
-/** Replaces keys and values with what they stand for. Throws InvalidLineError after the rows before it were used. */
+/**
+ * Replaces the written keys and values by their bytes: the null marker becomes null, and hex or
+ * base64 is decoded. For an invalid row it yields the rows before it, and then throws
+ * InvalidLineError.
+ */
 export async function* resolvingFields(
   groups: RecordGroups,
   { encodings: { key, value }, nullMarker }: FieldNotation,

@@ -1,3 +1,8 @@
+/**
+ * Detects the dialect of a CSV or TSV input from its first rows: the delimiter, the line ends, and
+ * the row at which the table begins. Spreadsheets often put title rows above the header, which are
+ * skipped.
+ */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import type { ColumnChoice } from '../columns.ts'
 import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
@@ -7,25 +12,31 @@ import type { CsvSyntax } from './fields.ts'
 import { findHeader, fits, isEvidentHeader, isProse } from './header.ts'
 import { sampleOf, type SampleRow } from './sample.ts'
 
-/** What the user says about a table of text. What is not said is found out. */
+/**
+ * The flags that describe a CSV or TSV input. Anything that is undefined is detected, or has a
+ * default.
+ */
 export interface CsvOptions {
   readonly delimiter?: string | undefined
   readonly quoting?: CsvSyntax['quoting'] | undefined
-  /** So many lines at the start are not part of the table, and the line after them is. */
+  /**
+   * The number of lines at the start that are not part of the table. If it is given, the table
+   * begins exactly at the next line.
+   */
   readonly skipLines?: number | undefined
   /** False if the first row is data. The columns are then named by `names`, or 1, 2, 3 and so on. */
   readonly hasHeader?: boolean | undefined
   readonly names?: readonly string[] | undefined
 }
 
-/** How a table is written, and how it begins. */
+/** The syntax of a table, and a sample of its first rows. */
 export interface CsvDialect {
   readonly syntax: CsvSyntax
   /** The first rows of the table. The first one is the header, if the table has one. */
   readonly rows: readonly SampleRow[]
-  /** The rows above the table. */
+  /** The title rows above the table, which are skipped. */
   readonly titles: readonly SampleRow[]
-  /** Where the table begins if there are no {@link rows}. */
+  /** The position and line at which the table begins if there are no {@link rows}. */
   readonly start: { readonly position: number; readonly line: number }
 }
 
@@ -37,12 +48,21 @@ const DELIMITER_NAMES: Readonly<Record<string, string>> = {
   '|': 'bar',
   ' ': 'blank',
 }
-/** The dialect is decided when there is this much of the table, so that it does not depend on how a pipe cuts it. */
+/**
+ * The amount of input that must be there before the dialect is decided, so that the result does not
+ * depend on the chunks in which a pipe delivers it.
+ */
 const SAMPLE_BYTES = 256 * 1024
-/** Excel's line that declares the delimiter, and the line of types that Windows PowerShell writes. */
+/**
+ * Matches Excel's line that declares the delimiter, or the `#TYPE` line that Windows PowerShell
+ * writes.
+ */
 const PREAMBLE = /^(?:"?sep=(.)"?|#TYPE [^\r\n]*)[,;]*(?:\r\n?|\n)/i
 
-/** The delimiter that a flag names: a character, `\t`, or a word such as `tab`. Throws InvalidArgumentError. */
+/**
+ * Parses the argument of `--delimiter`: a character, `\t`, or a word such as `tab`. Throws
+ * InvalidArgumentError.
+ */
 export function parseDelimiter(text: string): string {
   const word =
     { '\\t': 'tab', pipe: 'bar', space: 'blank' }[text.toLowerCase()] ?? text.toLowerCase()
@@ -62,10 +82,11 @@ export function delimiterNameOf({ delimiter }: CsvSyntax): string {
 }
 
 /**
- * The dialect of the table that begins with these bytes; undefined if more of it is needed. Each possible delimiter is tried on the
- * first rows, and the one that makes a regular table of them is taken. Throws InvalidLineError if two are equally good.
+ * Detects the dialect of the table that begins with these bytes, or returns undefined if more input
+ * is needed. Each possible delimiter is tried on the first rows, and the one that gives the most
+ * regular table wins. Throws InvalidLineError if two are equally good.
  *
- * @param usual the delimiter of a table in which none is found
+ * @param defaultDelimiter The delimiter to assume if none is found.
  */
 export function dialectOf(
   bytes: Buffer,
@@ -120,7 +141,7 @@ export function dialectOf(
   return { ...best, syntax: { ...best.syntax, skipsBlanks: true } }
 }
 
-/** The columns of keys and values that the user has named, in lower case. */
+/** Returns the names of the key and value columns that the user has chosen, in lower case. */
 export function chosenNamesOf(columns: ColumnChoice | undefined): string[] {
   return [columns?.key, columns?.value].flatMap((name) => name?.toLowerCase() ?? [])
 }
@@ -142,7 +163,10 @@ function afterPreamble(
   return { start: { position: position + preamble.length, line: line + 1 }, declared }
 }
 
-/** Leaves out the delimiters that take a line for a title although it is a plain header. The usual delimiter comes first. */
+/**
+ * Drops the candidates that treat a line as a title although it is more likely the header. The
+ * first candidate must have the default delimiter.
+ */
 function withoutOutranked(
   candidates: readonly CsvDialect[],
   chosen: readonly string[],
@@ -184,13 +208,17 @@ function bareQuotesOf({ rows }: CsvDialect): number {
   return rows.reduce((sum, row) => sum + row.bareQuotes, 0)
 }
 
-/** Reasons to prefer one delimiter to another, the strongest first. The lower number is better. */
+/**
+ * The measures by which candidate delimiters are ranked, the most important first. For each, the
+ * lower number is better.
+ */
 const FAULTS: readonly ((dialect: CsvDialect) => number)[] = [
   misfitsOf,
-  // A wrong delimiter may take the real header for a title, and then finds itself in the data.
+  // A wrong delimiter may treat the real header as a title, and then occur by chance in the data.
   ({ titles }) => titles.length,
   bareQuotesOf,
-  // "Price, net" is a name, and a tab is hardly part of one.
+  // A blank after the delimiter suggests that it is part of a name, as in "Price, net". The last
+  // measure prefers a tab, which is hardly ever part of one.
   (dialect) => Number(dialect.rows[0]?.cells.slice(1).some((name) => name.startsWith(' '))),
   ({ syntax }) => Number(syntax.delimiter !== 0x09),
 ]
@@ -226,7 +254,10 @@ function misfitsOf({ rows }: CsvDialect): number {
   return header === undefined ? 0 : rows.filter((row) => !fits(header, row)).length
 }
 
-/** People type `a, b, c`. The first row shows it, because a name does not begin with a blank. */
+/**
+ * Whether the table is typed like `a, b, c`. The first two rows show it, because a column's name
+ * does not begin with a blank.
+ */
 function hasBlanksAfterDelimiters({ rows }: CsvDialect): boolean {
   const later = rows.slice(0, 2).flatMap(({ cells, extent }) => cells.slice(1, extent))
   return (

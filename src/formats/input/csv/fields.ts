@@ -5,22 +5,28 @@ import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import { Views } from '../../../base/bytes/views.ts'
 
-/** How a quote stands inside a quoted field: doubled as in RFC 4180, or after a backslash. With `none` every quote is text. */
+/**
+ * The ways to escape a quote inside a quoted field: doubled as in RFC 4180, or with a backslash.
+ * With `none`, every quote is ordinary text.
+ */
 export const QUOTINGS = ['double', 'backslash', 'none'] as const
 
 export interface CsvSyntax {
-  /** A character of ASCII. */
+  /** The byte between fields, which is an ASCII character. */
   readonly delimiter: number
   readonly quoting: (typeof QUOTINGS)[number]
-  /** Blanks at the start of a field are not part of it. */
+  /** Whether blanks at the start of a field are skipped. */
   readonly skipsBlanks: boolean
-  /** A carriage return alone ends a line, as on old Macs. Otherwise it is text. */
+  /** Whether a carriage return alone ends a line, as on old Macs. Otherwise it is text. */
   readonly endsAtReturn: boolean
 }
 
-/** The bytes end before the row does. */
+/** The result of a scan if the bytes end before the row does. */
 export const INCOMPLETE = -1
-/** The quote at the start of a field is text, because the field goes on after the next one. */
+/**
+ * The result for a field whose opening quote is ordinary text, because the field continues after
+ * the next quote.
+ */
 const NOT_QUOTED = -2
 
 const QUOTE = 0x22
@@ -28,7 +34,10 @@ const BACKSLASH = 0x5c
 const BLANK = 0x20
 const CLOSE_OBJECT = 0x7d
 
-/** A field is noted as three numbers, here and in `packages/loops/csv.c`. */
+/**
+ * Each field is stored as three numbers, here and in `packages/loops/csv.c`: its start, its end and
+ * its form.
+ */
 export const FIELD_NUMBERS = 3
 const START = 0
 const END = 1
@@ -39,33 +48,38 @@ const IS_QUOTED = 1
 const HAS_ESCAPES = 2
 
 /**
- * Finds the fields of one row of CSV, and only notes where they are. The libraries for CSV make a string of every field, and the
- * quick ones cannot tell a null, which is an empty field, from an empty text, which is `""`.
+ * Scans one CSV row at a time, and stores only the positions of its fields. No library is used,
+ * because they make a string of every field, and the fast ones cannot distinguish a null, which is
+ * an empty field, from an empty text, which is `""`.
  */
 export class CsvFields {
   count = 0
-  /** The line ends of the row, its own included. */
+  /** The number of line ends in the row, including its own. */
   lines = 0
-  /** How many fields have a quote that is text. */
+  /** The number of fields that contain a quote as ordinary text. */
   bareQuotes = 0
   #scanned = new Int32Array(16 * FIELD_NUMBERS)
-  /** The fields of the row are noted here, from {@link #first} on. */
+  /**
+   * The array that describes the row's fields, from the index {@link #first} on. It is `#scanned`,
+   * or the results of the loop in WebAssembly.
+   */
   #numbers: Int32Array = this.#scanned
   #first = 0
   readonly #syntax: CsvSyntax
   readonly #buffer: RowBuffer
   #views = new Views()
 
-  /** @param buffer takes the fields that have escapes */
+  /** @param buffer Receives the unescaped text of the fields that have escapes. */
   constructor(syntax: CsvSyntax, buffer: RowBuffer) {
     this.#syntax = syntax
     this.#buffer = buffer
   }
 
   /**
-   * Scans the row that begins at `start`, and returns where the next one begins, or {@link INCOMPLETE}. Throws InvalidArgumentError.
+   * Scans the row that begins at `start`, and returns the position of the next one, or
+   * {@link INCOMPLETE_ROW}. Throws InvalidArgumentError.
    *
-   * @param isLast no bytes follow these
+   * @param isLast Whether the input ends with these bytes.
    */
   scan(views: Views, start: number, isLast: boolean): number {
     this.moveTo(views, this.#scanned, 0)
@@ -87,26 +101,32 @@ export class CsvFields {
     throw new InvalidArgumentError(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
   }
 
-  /** Takes the fields that are noted in `numbers` from the index `first` on. */
+  /**
+   * Moves to a row that has been scanned already, and whose fields are described in `numbers` from
+   * the index `first` on.
+   */
   moveTo(views: Views, numbers: Int32Array, first: number): void {
     this.#views = views
     this.#numbers = numbers
     this.#first = first
   }
 
-  /** An empty field without quotes. */
+  /** Whether a field is null, which means empty and without quotes. */
   isNull(field: number): boolean {
     return this.#get(field, START) === this.#get(field, END) && this.#get(field, FORM) === 0
   }
 
-  /** How many fields there are up to the last one that is not null. */
+  /** The number of fields up to and including the last one that is not null. */
   get extent(): number {
     let extent = this.count
     while (extent > 0 && this.isNull(extent - 1)) extent--
     return extent
   }
 
-  /** The first three bytes of a field as one number, with letters in lower case; 0 for a shorter field and for a quoted one. */
+  /**
+   * Returns the first three bytes of a field as one number, with letters in lower case, for a fast
+   * comparison. Returns 0 for a shorter field and for a quoted one.
+   */
   initialsOf(field: number): number {
     const start = this.#get(field, START)
     if (this.#get(field, FORM) !== 0 || this.#get(field, END) < start + 3) return 0
@@ -119,7 +139,7 @@ export class CsvFields {
     )
   }
 
-  /** The bytes that {@link startOf} counts in. */
+  /** The input bytes, to which {@link startOf} refers. */
   get written(): Buffer {
     return this.#views.bytes
   }
@@ -128,7 +148,7 @@ export class CsvFields {
     return this.#get(field, START)
   }
 
-  /** How many bytes a field has as it is written. */
+  /** Returns the number of bytes of a field as it is written, before unescaping. */
   lengthOf(field: number): number {
     return this.#get(field, END) - this.#get(field, START)
   }
@@ -138,7 +158,7 @@ export class CsvFields {
     return this.#views.of(this.#get(field, START), this.#get(field, END))
   }
 
-  /** Makes {@link bytesOf} a field the key or value of the table's next row. */
+  /** Makes a field's bytes the key or value of the next row of `to`. */
   place(field: number, to: InputTable, as: Field): void {
     if (this.#hasEscapes(field)) return this.#buffer.place(this.#unescape(field), to, as)
     const start = this.#get(field, START)
@@ -149,7 +169,7 @@ export class CsvFields {
     return (this.#get(field, FORM) & HAS_ESCAPES) !== 0
   }
 
-  /** Writes the text of a field to the buffer, and returns where it begins. */
+  /** Writes the unescaped text of a field to the buffer, and returns its start there. */
   #unescape(field: number): number {
     const start = this.#get(field, START)
     const end = this.#get(field, END)
@@ -163,7 +183,10 @@ export class CsvFields {
     return first
   }
 
-  /** Writes the row as an object of JSON, to another buffer than the one for escapes. */
+  /**
+   * Writes the row as a JSON object. `target` must not be the buffer that the constructor was
+   * given.
+   */
   writeJson(members: readonly JsonMember[], target: RowBuffer): void {
     for (const { column, prefix, prefixBytes } of members) {
       target.range(prefix, 0, prefixBytes)
@@ -174,7 +197,7 @@ export class CsvFields {
     target.byte(CLOSE_OBJECT)
   }
 
-  /** Whether the byte at `at` of a quoted field only protects the next one. */
+  /** Whether the byte at `at` in a quoted field is an escape for the next byte. */
   #isEscape(at: number): boolean {
     const { bytes } = this.#views
     if (bytes[at] === QUOTE) return bytes[at + 1] === QUOTE
@@ -236,7 +259,10 @@ export class CsvFields {
     })
   }
 
-  /** Where the next line begins if a line ends at `at`, otherwise `at`. Python on Windows ends lines with CR CR LF. */
+  /**
+   * Returns the start of the next line if a line ends at `at`, and otherwise `at`. Python on
+   * Windows ends lines with CR CR LF.
+   */
   #afterLineEnd(at: number): number {
     const { bytes } = this.#views
     let end = at

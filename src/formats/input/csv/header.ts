@@ -1,22 +1,30 @@
+/**
+ * Heuristics that find the header of a CSV table in a sample of its first rows. Spreadsheets often
+ * put title rows above the header or a row of units below it, and some tables have no header, so
+ * the first row cannot simply be trusted.
+ */
 import { parseDateTime } from '../../../base/text/date-time.ts'
 import type { SampleRow } from './sample.ts'
 
-/** The names of the columns are looked for in so many rows. */
+/** The number of rows that are searched for the header. */
 const MAX_TITLE_ROWS = 30
 
-/** A number, a date, JSON, an address of mail or the web, or a UUID. */
+/**
+ * Matches a cell that is data rather than a name: a number, a date, JSON, a mail or web address, or
+ * a UUID.
+ */
 const DATA = /^(?:[-+]?[\d.,:/ -]*\d$|[{[].*["\d]|\S+@\S+\.\w+$|https?:|[\da-f]{8}-[\da-f]{4}-)/i
 
-/** Many tables have a column of such a name, and hardly any has it as data. */
+/** Matches words that many tables have as a column name, and hardly any as data. */
 const USUAL_NAME =
   /^(?:(?:\w+[_ ])?id|(?:\w+[_ ]|first|last|user|vor|nach)?name|sku|timestamp|description)$/i
-/** A comment, a label with its text, or words with a year. */
+/** Matches a typical title: a comment, a label with its text, or words with a year. */
 const TITLE = /^#|: |\s(?:19|20)\d\d\b/
 const RECORD_FIELD = /^(?:key|value|timestamp|headers|topic|partition|offset)$/i
-/** What databases and programs write for a missing number. */
+/** Matches the words that databases and programs write for a missing number. */
 const MISSING = /^(?:n\/?a|null|nil|none|nan|\\N|#N\/A|-+|\?)$/i
 const NUMBER = /^[-+(]?\p{Sc}? ?-?[.,]?\d[\d.,'\s]*(?:e[-+]?\d+)?\s?[\p{Sc}%)]?$/iu
-/** Dates and times of day. */
+/** Matches dates and times of day. */
 const DATE =
   /^(?:\d{1,4}(?:[-/:]\d\d?\b|[-/]\d\d?T|[- ][a-z]{3,9}[- ]\d\d)|\d\d?\. ?\d\d?\. ?\d{4}|\d{8}T|[a-z]{3,9} \d\d?, \d{4})/i
 const UNIT =
@@ -24,9 +32,10 @@ const UNIT =
 const YEAR = /^(?:19|20)\d\d\b(?![-./])/
 
 /**
- * Which row of a sample names the columns. It is the first one, unless a later row heads a table and all above it look like titles.
+ * Returns the index of the sample's row that names the columns. That is the first row, unless a
+ * later one can head the table and all rows above it look like titles.
  *
- * @param chosen names of columns that the user gave, in lower case
+ * @param chosen The names of the columns that the user gave, in lower case.
  */
 export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]): number {
   if (wantedOf(chosen).some((name) => hasCell(rows[0], name))) return 0
@@ -51,7 +60,7 @@ export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]
   return named ?? likely ?? (isBelowTitles ? first : 0)
 }
 
-/** Whether more than its number of fields shows that the first of these rows is a header. */
+/** Whether the first of the rows is evidently a header, by more signs than its number of fields. */
 export function isEvidentHeader(
   [header, ...below]: readonly SampleRow[],
   titles: readonly SampleRow[],
@@ -70,7 +79,10 @@ function hasUsualName({ cells }: SampleRow): boolean {
   return cells.some((cell) => USUAL_NAME.test(cell.trim()))
 }
 
-/** Whether a word stands above a column of numbers, dates or the like. A few cells may be words such as "n/a". */
+/**
+ * Whether the header has a word above a column of numbers, dates or similar data. A few of that
+ * column's cells may be words such as "n/a".
+ */
 function namesData(header: SampleRow, below: readonly SampleRow[]): boolean {
   const isValue = (cell: string): boolean => isData(cell.replace(/[\p{Sc}%]/u, ''))
   return header.cells.some((name, column) => {
@@ -80,9 +92,10 @@ function namesData(header: SampleRow, below: readonly SampleRow[]): boolean {
 }
 
 /**
- * A cell of the header that is data like the cells below it; undefined if there is none, or if the other cells are evidently names.
+ * Detects a table that lacks a header. Returns a cell of the supposed header that is data like the
+ * cells below it, or undefined if there is none or the other cells are evidently names.
  *
- * @param chosen names of columns that the user gave, in lower case
+ * @param chosen The names of the columns that the user gave, in lower case.
  */
 export function findDataInHeader(
   header: SampleRow,
@@ -94,7 +107,8 @@ export function findDataInHeader(
     RECORD_FIELD.test(name) || USUAL_NAME.test(name) || chosen.includes(name.toLowerCase())
   if (names.some(isKnown)) return undefined
   const isYear = (cell: string): boolean => /^(?:19|20)\d\d$/.test(cell)
-  // Years are common names. A single one is a name above smaller or larger numbers, and several are above all but years.
+  // Years are common column names. A single year is a name unless the cells below it have four
+  // digits, and several are names unless the cells below are years too.
   const isLikeYear =
     names.filter(isYear).length > 1 ? isYear : (cell: string): boolean => /^\d{4}$/.test(cell)
   const verdicts = names.map((name, column) => {
@@ -117,7 +131,10 @@ export function findDataInHeader(
   return areNames ? undefined : names[verdicts.indexOf('data')]
 }
 
-/** Whether the first of these rows gives units: it has nothing but units above columns of numbers. */
+/**
+ * Whether the first of these rows is a row of units: it has nothing but units, each above a column
+ * of numbers.
+ */
 export function beginsWithUnits([first, ...below]: readonly SampleRow[]): boolean {
   const isUnit = (unit: string, column: number): boolean => {
     const cells = below.map((row) => row.cells[column]?.trim() ?? '').filter((cell) => cell !== '')
@@ -135,7 +152,10 @@ function kindOf(cell: string): 'number' | 'date' | 'other' | 'word' {
   return isNumber(cell) ? 'number' : isData(cell) ? 'other' : 'word'
 }
 
-/** Whether a cell is a number as a spreadsheet shows one, with separators, a currency or a percent sign. */
+/**
+ * Whether a cell is a number as a spreadsheet displays one, perhaps with separators, a currency or
+ * a percent sign.
+ */
 export function isNumber(cell: string): boolean {
   return NUMBER.test(cell)
 }
@@ -144,6 +164,10 @@ function wantedOf(chosen: readonly string[]): readonly string[] {
   return chosen.length > 0 ? chosen : ['key', 'value']
 }
 
+/**
+ * Whether a row has all the column names that the user has chosen, or `key` and `value` if there
+ * are none.
+ */
 export function hasWanted(row: SampleRow | undefined, chosen: readonly string[]): boolean {
   return wantedOf(chosen).every((name) => hasCell(row, name))
 }
@@ -153,8 +177,9 @@ function hasCell(row: SampleRow | undefined, name: string): boolean {
 }
 
 /**
- * Whether a row such as `key,value` is the header, although the rows above it are as wide. A table of words can have that row too,
- * so something must set it apart: a blank line, the data below it, or its letter case.
+ * Whether a row such as `key,value` is the header, although the rows above it have as many fields.
+ * A table of words can have that row as data, so something must set it apart: a blank line, the
+ * data below it, or its letter case.
  */
 function headsRecords(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
@@ -170,7 +195,10 @@ function headsRecords(rows: readonly SampleRow[], index: number): boolean {
     : hasCapitals && (header.followsBlankLine || beginsData)
 }
 
-/** A title is narrower than the header, or a sentence, or a label that stands apart or above evident names. */
+/**
+ * Whether the rows above `index` look like titles. A title is narrower than the header, or a
+ * sentence, or a label that is set apart or stands above evident names.
+ */
 function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   const header = rows[index]
   if (header === undefined) return false
@@ -193,26 +221,29 @@ function followsTitles(rows: readonly SampleRow[], index: number): boolean {
   )
 }
 
-/** In a sentence, a blank follows each comma or semicolon. */
+/** Whether a row is a sentence rather than fields: a blank follows each of its delimiters. */
 export function isProse({ cells, extent }: SampleRow): boolean {
   return extent > 1 && cells.slice(1, extent).every((cell) => cell.startsWith(' '))
 }
 
-/** Whether a row has as many fields as the header, but for empty ones at the end of either. */
+/** Whether a row has as many fields as the header, ignoring empty ones at the end of either. */
 export function fits(header: SampleRow, row: SampleRow): boolean {
   return row.extent <= header.cells.length && row.cells.length >= header.extent
 }
 
-/** Whether most rows below this one fit it, and it has a name for most of their columns. */
+/**
+ * Whether the row at `index` could be the header: most rows below it fit it, and it has a name for
+ * most of their columns.
+ */
 function heads(rows: readonly SampleRow[], index: number): boolean {
   const [header, ...below] = rows.slice(index)
   if (header === undefined) return false
   const fitting = below.filter((row) => fits(header, row))
   const misfits = below.length - fitting.length
-  // Several titles of one cell fit each other.
+  // A row of one cell needs more evidence, because several one-cell titles fit each other.
   if (misfits > (filledIn(header) === 1 ? Math.min(1, fitting.length) : fitting.length))
     return false
-  // pandas writes its index in a first column without a name.
+  // The first column may lack a name, because pandas writes its index so.
   const unnamed = header.cells.filter(
     (name, column) => column > 0 && name.trim() === '' && hasData(fitting, column),
   )
@@ -227,7 +258,7 @@ function filledIn({ cells }: SampleRow): number {
   return cells.filter((cell) => cell.trim() !== '').length
 }
 
-/** Whether a row has a cell that is hardly the name of a column. */
+/** Whether a row has a cell that can hardly be the name of a column. */
 function looksLikeData(row: SampleRow | undefined): boolean {
   return row?.cells.some(isData) === true
 }

@@ -1,9 +1,18 @@
+/**
+ * The fast path of the CSV reader: a loop in WebAssembly (`packages/loops/csv.c`) that scans
+ * ordinary rows and can write their JSON. The scanner in TypeScript (formats/input/csv/fields.ts)
+ * handles every row that the loop declines.
+ */
 import { Views } from '../../../base/bytes/views.ts'
 import { zeroedBuffer } from '../../../base/platform/allocation.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { JsonMember, RowBuffer } from '../row-buffer.ts'
 import { type CsvFields, type CsvSyntax, FIELD_NUMBERS, QUOTINGS } from './fields.ts'
 
+/**
+ * The functions that `csv.c` exports. All but `csvScan` and `csvJsonBytes` return addresses in its
+ * memory.
+ */
 interface Calls {
   readonly csvInput: () => number
   readonly csvJson: () => number
@@ -13,7 +22,10 @@ interface Calls {
   readonly csvScan: (origin: number, start: number, end: number) => number
 }
 
-/** These sizes and indexes are those of `packages/loops/csv.c`. */
+/**
+ * These sizes and indexes must match `packages/loops/csv.c`. `NEXT` to `FIELDS` are indexes into
+ * its description of a row.
+ */
 const INPUT_BYTES = 64 * 1024
 const FORMAT_BYTES = 64 * 1024
 const SYNTAX_BYTES = 16
@@ -24,13 +36,16 @@ const JSON_END = 2
 const COUNT = 3
 const FIELDS = 4
 
-/** The loop leaves the row to {@link CsvFields.scan}. */
+/** The result for a row that the loop leaves to {@link CsvRowScanner.scan}. */
 export const DECLINED = -1
 
 /**
- * Undefined where WebAssembly cannot run, and for names that are too long together.
- * @param members of the JSON of a row; none if that is not needed
- * @param json takes that JSON
+ * Returns the loop, or undefined if WebAssembly cannot run or the column names together are too
+ * long.
+ *
+ * @param members The members of a row's JSON object. Empty if no JSON is needed.
+ *
+ * @param json Receives that JSON.
  */
 export function findCsvLoop(
   syntax: CsvSyntax,
@@ -62,7 +77,7 @@ export function findCsvLoop(
 
 /** Scans many ordinary rows with one call of WebAssembly, and hands them out one by one. */
 export class CsvLoop {
-  /** Where the JSON of the last row lies in its buffer. */
+  /** The range of the last row's JSON in the `json` buffer. */
   jsonStart = 0
   jsonEnd = 0
   readonly #calls: Calls
@@ -70,7 +85,10 @@ export class CsvLoop {
   readonly #rows: Int32Array
   readonly #format: Buffer
   readonly #json: RowBuffer
-  /** The part of the window that the module's memory has. */
+  /**
+   * The range `[#origin, #end)` of the window, the reader's current bytes, that has been copied to
+   * the module's memory.
+   */
   #origin = 0
   #end = 0
   #rowsLeft = 0
@@ -85,12 +103,18 @@ export class CsvLoop {
     this.#json = json
   }
 
-  /** Call it if the window or the buffer of JSON has changed, or another loop may have used the module. */
+  /**
+   * Discards the rows that were scanned ahead. Call it if the window or the JSON buffer has
+   * changed, or another loop may have used the module.
+   */
   reset(): void {
     this.#rowsLeft = this.#end = 0
   }
 
-  /** Moves `fields` to the next row, which begins at `start`. Returns where it ends, or {@link DECLINED}. */
+  /**
+   * Moves `fields` to the next row, which begins at `start`. Returns the position after it, or
+   * {@link ROW_DECLINED}.
+   */
   scan(window: Views, start: number, fields: CsvFields): number {
     if (this.#rowsLeft === 0) this.#scanAhead(window, start)
     if (this.#rowsLeft === 0) return DECLINED

@@ -36,11 +36,16 @@ import { ColumnSums } from './totals.ts'
 const BLANK = 0x20
 
 interface ReadingOptions extends CsvOptions, TableOptions {
-  /** Nothing says that the text is a table, so its first rows must show it. */
+  /**
+   * Whether the format is only a guess, so that the first rows must prove that the text is a table.
+   */
   readonly isGuessed?: boolean | undefined
 }
 
-/** Reads a table of text: CSV or TSV. */
+/**
+ * Reads the records of a CSV or TSV input for `import`. It first detects the dialect and the header
+ * from a sample, and then converts one row after another.
+ */
 export class CsvReader implements TextReader {
   position = 0
   line = 1
@@ -73,7 +78,10 @@ export class CsvReader implements TextReader {
     }
   }
 
-  /** Finds the dialect and goes to the first row of the table. */
+  /**
+   * Detects the dialect, and moves to the first row of the table. Returns undefined if more input
+   * is needed.
+   */
   #begin(bytes: Buffer, isLast: boolean): CsvRows | undefined {
     const dialect = dialectOf(bytes, isLast, this.#usualDelimiter, this.#options)
     if (dialect === undefined) return undefined
@@ -93,7 +101,10 @@ export class CsvReader implements TextReader {
   }
 }
 
-/** Any lines are a table of one column, and the first of them would be lost as its name. */
+/**
+ * Refuses text that is not evidently a table. Any lines would pass as a table of one column, and
+ * the first of them would be lost as its name.
+ */
 function refuseOtherText({ rows, titles, start }: CsvDialect, options: ReadingOptions): void {
   const [header] = rows
   const isEvident = (row: SampleRow): boolean =>
@@ -119,15 +130,18 @@ function refuseOtherText({ rows, titles, start }: CsvDialect, options: ReadingOp
 interface Columns {
   readonly table: Table
   readonly members: readonly JsonMember[]
-  /** How many fields a row has. Empty ones after the last column do not count. */
+  /** The number of fields in a row, not counting empty ones after the last column. */
   readonly count: number
-  /** Columns before the last one that have neither a name nor data in the first rows. */
+  /** The columns before the last one that have neither a name nor data in the first rows. */
   readonly empty: readonly number[]
-  /** The header as it is written, without its line end, unless the table has none. */
+  /** The header as it is written, without its line end. Undefined if the table has none. */
   readonly header: Buffer | undefined
 }
 
-/** Makes records of the rows that its `fields` have scanned. The first row names the columns. */
+/**
+ * Converts the rows of a table to records, as its `fields` scan them. The first row defines the
+ * columns. The object is also the `Row` through which `Table` reads the current row.
+ */
 class CsvRows implements Row {
   readonly fields: CsvFields
   readonly #dialect: CsvDialect
@@ -136,9 +150,12 @@ class CsvRows implements Row {
   readonly #json = new RowBuffer()
   #columns: Columns | undefined
   #loop: CsvLoop | undefined
-  /** Undefined unless the rows become values, and the user has not said that each one does. */
+  /**
+   * The sums that detect a final row of totals. They are kept only if whole rows become values
+   * without the user's `--whole-row`.
+   */
   #sums: ColumnSums | undefined
-  /** Where the JSON of the row lies; they are equal until it is written. */
+  /** The range of the current row's JSON in `#json`. It is empty until the JSON is written. */
   #jsonStart = 0
   #jsonEnd = 0
   #isRepeatNoted = false
@@ -149,13 +166,16 @@ class CsvRows implements Row {
     this.#options = options
   }
 
-  /** Takes back the memory of the rows that were added. */
+  /** Reuses the memory of the rows that were added, which must have been consumed. */
   clear(): void {
     this.#unescaped.length = this.#json.length = 0
     this.#loop?.reset()
   }
 
-  /** Does what {@link CsvFields.scan} does, for one row after the other. */
+  /**
+   * Scans the next row as {@link CsvRowScanner.scan} does, with the loop in WebAssembly where it
+   * can.
+   */
   scan(window: Views, start: number, isLast: boolean): number {
     const loop = this.#loop
     const next = loop?.scan(window, start, this.fields) ?? DECLINED
@@ -169,8 +189,11 @@ class CsvRows implements Row {
   }
 
   /**
-   * Whether more of the input must show if the scanned row is the last one. Throws if it is, and holds the totals of the others.
-   * @param end where the row ends
+   * Checks whether the scanned row is a spreadsheet's row of totals. Throws if it is one and ends
+   * the input. Returns true if it looks like one, and more input must show whether it is the last
+   * row.
+   *
+   * @param end The position after the row.
    */
   mayBeTotals(line: number, bytes: Buffer, end: number, isLast: boolean): boolean {
     const label = this.#sums?.findTotalLabel(this.fields)
@@ -186,7 +209,10 @@ class CsvRows implements Row {
     )
   }
 
-  /** Adds the record of the row between `start` and `end`, unless it is the header, repeats it, or is blank. */
+  /**
+   * Adds the record of the row in `[start, end)`, unless it is the header, repeats the header, or
+   * is blank.
+   */
   add(line: number, bytes: Buffer, start: number, end: number, to: InputTable): void {
     const { fields } = this
     const { extent } = fields
@@ -204,7 +230,7 @@ class CsvRows implements Row {
       if (this.#columns.header !== undefined) return
     }
     const { table, count, empty, header } = this.#columns
-    // In a single column, the name may as well be a value.
+    // In a table of one column, a line that equals the header may as well be a value.
     if (header !== undefined && count > 1 && repeatsHeader(header, bytes, start, end))
       return this.#noteRepeat(line)
     if (extent > count || fields.count < count) {
@@ -227,7 +253,7 @@ class CsvRows implements Row {
     this.#options.onNote(`line ${line} repeats the names of the columns; such lines are left out`)
   }
 
-  /** Throws if the header is a row of data, or goes on in the next row. */
+  /** Throws if the supposed header is a row of data, or is followed by a row of units. */
   #checkHeader(line: number, header: SampleRow, below: readonly SampleRow[]): void {
     const cell = findDataInHeader(header, below, chosenNamesOf(this.#options.columns))
     if (cell === undefined && below[0] !== undefined && beginsWithUnits(below)) {
@@ -301,7 +327,10 @@ class CsvRows implements Row {
     }
   }
 
-  /** The names in the header. An empty column has none. One with data but no name is named "", and further ones by their number. */
+  /**
+   * Returns the names in the header. An empty column gets undefined. The first column with data but
+   * no name is named "", and further ones are named by their number.
+   */
   #names(): (string | undefined)[] {
     const below = this.#dialect.rows.slice(1)
     let unnamed = 0

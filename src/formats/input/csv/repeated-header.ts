@@ -1,7 +1,7 @@
 import { UTF8_MARK } from '../../../base/text/charset.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 
-/** A byte order mark, and CR CR LF. */
+/** The most bytes by which a repeated header can be longer: a byte order mark, and CR CR LF. */
 const MAX_AROUND_BYTES = 6
 
 export function withoutLineEnd(row: Buffer): Buffer {
@@ -11,8 +11,10 @@ export function withoutLineEnd(row: Buffer): Buffer {
 }
 
 /**
- * Whether the row between `start` and `end` is the header again, as where files were joined.
- * @param header without its line end
+ * Whether the row in `[start, end)` repeats the CSV header, as it does where files were
+ * concatenated.
+ *
+ * @param header The header without its line end.
  */
 export function repeatsHeader(header: Buffer, bytes: Buffer, start: number, end: number): boolean {
   const extra = end - start - header.length

@@ -1,3 +1,7 @@
+/**
+ * Parses the first rows of a CSV input into strings, from which its delimiter and header are
+ * detected.
+ */
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { RowBuffer } from '../row-buffer.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
@@ -5,25 +9,35 @@ import { CsvFields, type CsvSyntax, INCOMPLETE } from './fields.ts'
 
 const MAX_ROWS = 100
 const MAX_BLANK_ROWS = 10_000
-/** Of a wide table fewer rows are looked at, but at least so many. */
+/**
+ * The least number of rows in a sample. A wide table's sample ends after `MAX_CELLS` cells, but not
+ * before this many rows.
+ */
 const MIN_ROWS = 3
 const MAX_CELLS = 100_000
-/** The start of a cell shows what it is. */
+/** The number of bytes that are kept of each cell, which is enough to classify it. */
 const MAX_CELL_BYTES = 200
 
-/** A row at the start of a table that is not blank. */
+/** One of the first rows of a table. Blank rows are left out. */
 export interface SampleRow {
   readonly position: number
   readonly line: number
-  /** Empty for a null. */
+  /** The text of each cell; empty for a null. */
   readonly cells: readonly string[]
-  /** How many cells there are up to the last one that is not empty. */
+  /** The number of cells up to and including the last one that is not blank. */
   readonly extent: number
+  /**
+   * The number of cells that contain a quote as ordinary text, which suggests a wrong delimiter.
+   */
   readonly bareQuotes: number
   readonly followsBlankLine: boolean
 }
 
-/** The first rows of a table as they are with one syntax. It ends before a row that is invalid with it. */
+/**
+ * Parses the first rows of a table with one candidate syntax. The sample ends before a row that is
+ * invalid in that syntax. `needsMore` is true if more input could complete a sample that is too
+ * small.
+ */
 export function sampleOf(
   bytes: Buffer,
   start: { readonly position: number; readonly line: number },

@@ -3,7 +3,10 @@ import type { CsvFields } from './fields.ts'
 import { isNumber } from './header.ts'
 
 const TOTAL = /^(?:(?:sub|grand )?totals?|sum):?$/i
-/** The first letters and the lengths of those words, with and without a colon, so that hardly any row becomes strings. */
+/**
+ * The first three letters of each word of `TOTAL`, with its possible lengths. This fast test spares
+ * turning the cells of ordinary rows into strings.
+ */
 const TOTAL_LENGTHS: ReadonlyMap<number, readonly number[]> = new Map(
   Object.entries({ tot: [5, 6, 7], sum: [3, 4], sub: [8, 9, 10], gra: [11, 12, 13] }).map(
     ([letters, lengths]) => [Buffer.from(letters).readUIntBE(0, 3), lengths],
@@ -11,18 +14,22 @@ const TOTAL_LENGTHS: ReadonlyMap<number, readonly number[]> = new Map(
 )
 const [ZERO, POINT, COMMA, MINUS, OPEN, SLASH, COLON] = [48, 46, 44, 45, 40, 47, 58]
 const [LETTER_A, LETTER_Z, LOWER_CASE] = [0x61, 0x7a, 0x20]
-/** A sum of many doubles differs from the exact one by less than this part of it. */
+/** The largest relative error that is expected in a sum of many doubles. */
 const RELATIVE_ERROR = 1e-11
 
 /**
- * Adds up the columns of a table, to tell a row of totals from a row of data that has the same word. `1.250` means another number
- * in each country, so every column has one sum with decimal points and one with decimal commas.
+ * Adds up the columns of a CSV table, so that `import` can distinguish a spreadsheet's final row of
+ * totals from a row of data that has the word "Total". `1.250` means different numbers in different
+ * countries, so every column has one sum for decimal points and one for decimal commas.
  */
 export class ColumnSums {
   readonly #withPoints: Float64Array
   readonly #withCommas: Float64Array
   #hasRows = false
-  /** The last number that was read is its digits divided by one of these powers of ten. */
+  /**
+   * The powers of ten by which the last result of `#digitsOf` is divided, if the decimal mark is a
+   * point or a comma.
+   */
   #pointScale = 1
   #commaScale = 1
 
@@ -35,7 +42,7 @@ export class ColumnSums {
     this.#hasRows = true
     const withPoints = this.#withPoints
     const withCommas = this.#withCommas
-    // The first column of a row of totals is empty or has the word.
+    // The first column is skipped, because in a row of totals it is empty or has the label.
     for (let column = 1; column < withPoints.length; column++) {
       const digits = this.#digitsOf(fields, column)
       if (digits === 0) continue
@@ -44,7 +51,10 @@ export class ColumnSums {
     }
   }
 
-  /** The word of a row that has an unquoted Total or Sum before nothing but the sums so far; undefined for any other row. */
+  /**
+   * Returns the label of a row of totals: an unquoted word such as Total or Sum, followed by
+   * nothing but the sums of the rows so far. Returns undefined for any other row.
+   */
   findTotalLabel(fields: CsvFields): string | undefined {
     let first = 0
     while (first < fields.count - 1 && fields.isNull(first)) first++
@@ -62,7 +72,10 @@ export class ColumnSums {
       : undefined
   }
 
-  /** A spreadsheet rounds the sum to the places that it shows. */
+  /**
+   * Whether a cell is its column's sum, allowing for a spreadsheet's rounding to the places that it
+   * displays.
+   */
   #isSum(fields: CsvFields, column: number): boolean {
     const digits = this.#digitsOf(fields, column)
     const isNear = (sum = 0, scale: number): boolean =>
@@ -73,7 +86,10 @@ export class ColumnSums {
     )
   }
 
-  /** The digits of a cell as one integer with its sign, or 0 for a word, a date or a time. It also sets both scales. */
+  /**
+   * Returns the digits of a cell as one signed integer, and sets both scales. Returns 0 for a word,
+   * a date or a time.
+   */
   #digitsOf(fields: CsvFields, column: number): number {
     const { written } = fields
     const start = fields.startOf(column)

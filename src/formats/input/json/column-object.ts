@@ -1,3 +1,7 @@
+/**
+ * Lets `import` read the column-oriented JSON that pandas writes by default, by rewriting it as one
+ * object for each row.
+ */
 import {
   afterColon,
   afterString,
@@ -12,8 +16,8 @@ import { LINE_FEED } from '../text-reader.ts'
 import { isBlank } from './items.ts'
 
 /**
- * By default, `to_json` of pandas writes a table as one object without blanks. It has an object for each column, whose names are
- * the labels of the rows:
+ * Matches the start of the default output of `to_json` in pandas, which is one object without
+ * blanks. It has an object for each column, whose names are the labels of the rows:
  *
  *   {"id":{"0":7,"1":8},"name":{"0":"Ada","1":"Bob"}}
  */
@@ -25,7 +29,10 @@ export function mayBeColumnObject(start: Buffer): boolean {
   return START.test(start.toString('latin1'))
 }
 
-/** The rows of such a table, one object on each line. Any other text passes unchanged. */
+/**
+ * Yields the rows of such a table, one object on each line. The input is buffered for as long as it
+ * is a single line within the limit of a row. Any other text passes unchanged.
+ */
 export async function* asRowObjects(
   chunks: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, void> {
@@ -55,18 +62,21 @@ export async function* asRowObjects(
 
 interface ColumnObject {
   readonly columns: readonly Member[]
-  /** The labels are 0, 1, 2 and so on, so they say nothing. */
+  /** Whether the labels are 0, 1, 2 and so on, and therefore carry no information. */
   readonly isCounted: boolean
 }
 
 interface Member {
-  /** As it is written, one character a byte. */
+  /** The name as it is written, with its quotes, as Latin-1. */
   readonly name: string
   readonly start: number
   readonly end: number
 }
 
-/** Undefined unless the bytes are one object of columns, all of which have the same integers as labels. */
+/**
+ * Parses the table. Returns undefined unless the bytes are one object of columns, all of which have
+ * the same integers as labels.
+ */
 function findTable(bytes: Buffer): ColumnObject | undefined {
   const end = afterValue(bytes, 0, bytes.length)
   if (end === NOT_JSON || !bytes.subarray(end).every(isBlank)) return undefined
@@ -87,12 +97,16 @@ function findTable(bytes: Buffer): ColumnObject | undefined {
   }
   if (labels?.every((label) => LABEL.test(label)) !== true) return undefined
   const isCounted = labels.every((label, row) => label === `"${row}"`)
-  // pandas writes no line end. With one, the object is the only line of NDJSON unless its labels show a table.
+  // pandas writes no line end. An object that has one is taken for the only line of NDJSON, unless
+  // its labels show a table.
   const isEvident = labels.length > 0 && (isCounted || columns.length > 1)
   return isEvident || end === bytes.length ? { columns, isCounted } : undefined
 }
 
-/** Labels that say something get the empty name, which they have in the CSV of pandas too. */
+/**
+ * Yields the rows as NDJSON. Labels that carry information become a member with the empty name,
+ * which they also have in the CSV of pandas.
+ */
 function* rowsOf(bytes: Buffer, table: ColumnObject): Generator<Buffer, void, void> {
   const cursors = table.columns.map(({ start }) => membersOf(bytes, start))
   let text = ''
@@ -111,7 +125,7 @@ function* rowsOf(bytes: Buffer, table: ColumnObject): Generator<Buffer, void, vo
   yield Buffer.from(text, 'latin1')
 }
 
-/** The members of a valid object, up to the first blank between them. */
+/** Yields the members of a valid object. It stops at the first blank between them. */
 function* membersOf(bytes: Buffer, object: number): Generator<Member, void, void> {
   for (let at = object + 1; bytes[at] !== CLOSE_OBJECT && !isBlank(bytes[at]);) {
     const nameEnd = afterString(bytes, at, bytes.length)

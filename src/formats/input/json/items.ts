@@ -23,10 +23,12 @@ import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
 import { asBuffer, Views } from '../../../base/bytes/views.ts'
 
-/** The bytes end before the JSON does. */
+/** The result of a scan if the bytes end before the JSON does. */
 export const INCOMPLETE = -1
 
-/** The byte that each letter after a backslash stands for; 0 for `u` and for what is no escape. */
+/**
+ * The byte that each character after a backslash stands for; 0 for `u` and for an invalid escape.
+ */
 const UNESCAPED = new Uint8Array(256)
 for (const letter of '"\\/bfnrt') {
   UNESCAPED[letter.charCodeAt(0)] = (JSON.parse(`"\\${letter}"`) as string).charCodeAt(0)
@@ -42,7 +44,7 @@ export function isBlank(byte: number | undefined): boolean {
   return byte === BLANK || byte === LINE_FEED || byte === 0x0d || byte === 0x09
 }
 
-/** What the JSON is that begins with these bytes, for a message. */
+/** Names the kind of JSON that begins with these bytes, such as "a list", for a message. */
 export function jsonKindOf([first = 0]: Uint8Array): string {
   const kinds: Readonly<Record<string, string>> = {
     '{': 'an object',
@@ -56,16 +58,20 @@ export function jsonKindOf([first = 0]: Uint8Array): string {
 }
 
 /**
- * Finds the members of one JSON object, or the items of a list, and checks that they are JSON. It only notes where they are. So
- * numbers keep their digits, strings keep their bytes, and a large value takes nothing of the heap, unlike with `JSON.parse`.
+ * Scans one JSON object or list of the input, checks its syntax, and stores only the positions of
+ * its items, which for an object are its members. Unlike with `JSON.parse`, numbers keep their
+ * digits, strings keep their bytes, and a large value takes no heap.
  */
 export class JsonItems {
   count = 0
-  /** Line feeds inside the object or list. */
+  /** The number of line feeds inside the object or list. */
   lineFeeds = 0
-  /** Whether it has `NaN` or `Infinity`, and so is JSON only after {@link quoteNonFinite}. */
+  /**
+   * Whether it contains `NaN` or `Infinity`, and so is valid JSON only after
+   * {@link quoteNonFinite}.
+   */
   hasNonFinite = false
-  /** Where the name of each member begins and ends, with its quotes. */
+  /** The start and the end of each member's name, including its quotes. */
   readonly nameStarts: number[] = []
   readonly nameEnds: number[] = []
   readonly #starts: number[] = []
@@ -75,14 +81,15 @@ export class JsonItems {
   #views = new Views()
   #stringHasEscapes = false
 
-  /** @param buffer takes the strings that have escapes */
+  /** @param buffer Receives the unescaped text of the strings that have escapes. */
   constructor(buffer: RowBuffer) {
     this.#buffer = buffer
   }
 
   /**
-   * Scans the object or list that begins at `start`, and returns where it ends, or {@link INCOMPLETE}. Throws InvalidArgumentError
-   * for what is not JSON, and above the limits.
+   * Scans the object or list that begins at `start`, and returns the position after it, or
+   * {@link INCOMPLETE_JSON}. Throws InvalidArgumentError for invalid JSON, and if a limit is
+   * exceeded.
    */
   scan(views: Views, start: number): number {
     const { bytes } = (this.#views = views)
@@ -113,7 +120,7 @@ export class JsonItems {
     )
   }
 
-  /** Scans an item of another's if it is an object or a list, and returns its first byte. */
+  /** Scans an item of `outer` if it is an object or a list, and returns the item's first byte. */
   scanItem(outer: JsonItems, item: number): number | undefined {
     const start = outer.#starts[item] ?? 0
     const first = outer.#views.bytes[start]
@@ -126,7 +133,7 @@ export class JsonItems {
     return first === QUOTE ? 'text' : first === LETTER_N ? 'null' : 'json'
   }
 
-  /** The UTF-8 of a string, or the JSON of any other value as it is written. */
+  /** Returns the unescaped UTF-8 of a string, or the JSON of any other value as it is written. */
   bytesOf(item: number): Uint8Array {
     const start = this.#starts[item] ?? 0
     const end = this.#ends[item] ?? 0
@@ -139,7 +146,7 @@ export class JsonItems {
       : this.#views.of(start + 1, end - 1)
   }
 
-  /** Makes the UTF-8 of a string a field of the table's next row. */
+  /** Makes the UTF-8 of a string the key or value of the next row of `to`. */
   placeText(item: number, to: InputTable, field: Field): void {
     const start = (this.#starts[item] ?? 0) + 1
     const end = (this.#ends[item] ?? 0) - 1
@@ -147,14 +154,14 @@ export class JsonItems {
     else to.setRange(to.count, field, this.#views, start, end - start)
   }
 
-  /** The UTF-8 of a member's name. */
+  /** Returns the unescaped UTF-8 of a member's name. */
   nameOf(item: number): Uint8Array {
     return this.#buffer.since(
       this.#unescape((this.nameStarts[item] ?? 0) + 1, (this.nameEnds[item] ?? 0) - 1),
     )
   }
 
-  /** Writes the UTF-8 of a string to the buffer, and returns where it begins. */
+  /** Writes the unescaped UTF-8 of a string to the buffer, and returns its start there. */
   #unescape(start: number, end: number): number {
     const { bytes } = this.#views
     const buffer = this.#buffer
@@ -179,7 +186,8 @@ export class JsonItems {
     return first
   }
 
-  // The methods below return the length of the bytes for what does not end before them.
+  // Each `#after…` method returns the position after a token, or the length of the bytes if the
+  // token does not end within them.
 
   #afterBlanks(start: number): number {
     const { bytes } = this.#views
@@ -278,7 +286,7 @@ export class JsonItems {
   }
 }
 
-/** The input breaks the syntax of JSON, and not one of our limits. */
+/** The error for input that breaks the syntax of JSON, as opposed to one of our limits. */
 export class NotJsonError extends InvalidArgumentError {
   override readonly name = 'InvalidArgumentError'
 
@@ -301,7 +309,10 @@ function isWord(bytes: Buffer, start: number, end: number): boolean {
   return false
 }
 
-/** The UTF-16 unit of the escape `\uXXXX` at `at`; negative if it is no such escape. */
+/**
+ * Returns the UTF-16 code unit of the escape `\uXXXX` at `at`, or a negative number if there is no
+ * such escape.
+ */
 function unitAt(bytes: Buffer, at: number): number {
   if (bytes[at] !== BACKSLASH || bytes[at + 1] !== LETTER_U) return -1
   let unit = 0
@@ -311,7 +322,7 @@ function unitAt(bytes: Buffer, at: number): number {
   return unit
 }
 
-/** The character of the escape at `at`, or of the two escapes of a surrogate pair. */
+/** Returns the code point of the escape at `at`, or of the two escapes of a surrogate pair. */
 function codePointAt(bytes: Buffer, at: number): number {
   const unit = unitAt(bytes, at)
   if (unit < 0xd800 || unit > 0xdfff) return unit
@@ -321,7 +332,10 @@ function codePointAt(bytes: Buffer, at: number): number {
   throw new InvalidArgumentError('a string has half a surrogate pair, which is not text')
 }
 
-/** Writes a character as UTF-8, and returns the index after it. A call of `Buffer.write` takes many times as long. */
+/**
+ * Writes a code point as UTF-8, and returns the position after it. A call of `Buffer.write` would
+ * take many times as long.
+ */
 function writeCodePoint(code: number, target: Buffer, position: number): number {
   let following = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3
   let at = position

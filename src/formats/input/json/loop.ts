@@ -1,3 +1,8 @@
+/**
+ * The fast path of the JSON reader: a loop in WebAssembly (`packages/loops/json-rows.c`) that scans
+ * an object with the same member names as the one before. `JsonItems` handles every object that the
+ * loop declines.
+ */
 import { Views } from '../../../base/bytes/views.ts'
 import { findLoops, type Loops } from '../../../base/platform/loops.ts'
 import type { Field, InputTable } from '../../../records/input-table.ts'
@@ -6,12 +11,16 @@ import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
 import { digitsOf } from '../timestamp.ts'
 
+/** The functions that `json-rows.c` exports. */
 interface Calls {
   readonly objectMemory: () => number
   readonly objectScan: (start: number) => number
 }
 
-/** These sizes and indexes are those of `packages/loops/json-rows.c`. */
+/**
+ * These sizes and indexes must match `packages/loops/json-rows.c`. `KIND` to `HEADER_COUNT` are
+ * indexes into its description of a cell, which is a member's value.
+ */
 const INPUT_BYTES = 64 * 1024
 const SLACK_BYTES = 32
 const NAMES_BYTES = 16 * 1024
@@ -24,18 +33,23 @@ const OUTPUT_SIZE = 3
 const HEADER_COUNT = 4
 const CELL_NUMBERS = 5
 
-/** The loop leaves the object to `JsonItems`. */
+/** The result for an object that the loop leaves to `JsonItems`. */
 export const DECLINED = -1
 
-/** Undefined where WebAssembly cannot run. @param buffer takes the texts that are placed in a table */
+/**
+ * Returns the loop, or undefined if WebAssembly cannot run.
+ *
+ * @param buffer Receives the unescaped texts that the rows of a table point to.
+ */
 export function findObjectLoop(buffer: RowBuffer): ObjectLoop | undefined {
   const loops = findLoops()
   return loops && new ObjectLoop(loops, buffer)
 }
 
 /**
- * Scans an object on one line in WebAssembly, and unescapes its strings on the way. All readers share the module's memory, so the
- * rows of a table point to room in the buffer, which {@link finish} fills with one copy for many rows.
+ * Scans an object on one line in WebAssembly, and unescapes its strings on the way. All readers
+ * share the module's memory, so a table's rows cannot point into it. They point to room that is
+ * reserved in the buffer, which {@link finish} fills with one copy for many rows.
  */
 export class ObjectLoop {
   readonly lineFeeds = 0
@@ -47,11 +61,14 @@ export class ObjectLoop {
   readonly #buffer: RowBuffer
   #names: readonly Buffer[] | undefined
   #takesNames = false
-  /** The part of the window that the module's memory has. */
+  /**
+   * The window, which is the reader's current bytes, and its range `[#origin, #end)` that has been
+   * copied to the module's memory.
+   */
   #window = new Views()
   #origin = 0
   #end = 0
-  /** Where the output of that part goes, and how much there is. */
+  /** The room that is reserved for the output of that range, and the size of the output so far. */
   #room = new Views()
   #roomStart = 0
   #outputBytes = 0
@@ -69,8 +86,10 @@ export class ObjectLoop {
   }
 
   /**
-   * Returns where the object at `start` ends, or {@link DECLINED}. Until {@link finish}, objects must come from one window, in order.
-   * @param names that it must have, as they are written
+   * Returns the position after the object at `start`, or {@link OBJECT_DECLINED}. Until
+   * {@link finish} is called, objects must come from one window, in order.
+   *
+   * @param names The member names that the object must have, as they are written.
    */
   scan(window: Views, start: number, names: readonly Buffer[]): number {
     if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) this.#load(window, start)
@@ -79,7 +98,10 @@ export class ObjectLoop {
     return end === 0 ? DECLINED : this.#origin + (this.#outputBytes = end)
   }
 
-  /** Completes the rows that were placed. Call it before the table is used, and before another reader can run. */
+  /**
+   * Copies the output into the reserved room, which completes the rows that point to it. Call it
+   * before the table is used, and before another reader can run.
+   */
   finish(): void {
     this.#room.bytes.set(this.#output.of(0, this.#outputBytes), this.#roomStart)
     this.#outputBytes = this.#end = 0
@@ -129,7 +151,7 @@ export class ObjectLoop {
       : this.#window.of(this.#origin + start, this.#origin + this.#cell(column, END))
   }
 
-  /** See `Row.timeOf`. */
+  /** Returns a cell that consists of digits as an integer, for `Row.timeOf`. */
   timeOf(column: number): bigint | undefined {
     return digitsOf(this.#input, this.#cell(column, START), this.#cell(column, END))
   }
@@ -139,7 +161,9 @@ export class ObjectLoop {
     to.setRange(to.count, field, this.#room, start, this.#cell(column, OUTPUT_SIZE))
   }
 
-  /** See `Row.placeHeaders`. */
+  /**
+   * Implements `Row.placeHeaders`. Returns false if the loop could not encode the cell as headers.
+   */
   placeHeaders(column: number, to: InputTable): boolean {
     const count = this.#cell(column, HEADER_COUNT)
     const start = this.#roomStart + this.#cell(column, START)

@@ -1,9 +1,18 @@
-/** Keeps track of the fields that flags name, because one that no object of the whole input has is a mistake. */
+/**
+ * Tracks whether the fields that flags such as `--key-column` name occur in a JSON input. Single
+ * objects may lack such a field, but if no object of the whole input has it, the flag is a mistake.
+ */
 export class NamedFields {
-  /** The error for each field that has been missed, and undefined for each that has been found. */
+  /**
+   * The pending error for each field that has been missing so far, and undefined for each that has
+   * been found.
+   */
   readonly #errors = new Map<string, unknown>()
 
-  /** Whether an object may lack the field without a further search. */
+  /**
+   * Whether the field has been found or has a pending error, so that an object may lack it without
+   * another search.
+   */
   isExpected(field: string): boolean {
     return this.#errors.has(field)
   }
@@ -12,7 +21,10 @@ export class NamedFields {
     this.#errors.set(field, undefined)
   }
 
-  /** @param error is thrown at the end, unless the field has been found by then */
+  /**
+   * Records that the field has not been found yet. {@link end} throws `error`, unless it is found
+   * before.
+   */
   expect(field: string, error: unknown): void {
     this.#errors.set(field, error)
   }

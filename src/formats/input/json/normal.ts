@@ -10,17 +10,24 @@ import {
   stringAt,
 } from '../../../base/text/json-scan.ts'
 
-/** Escapes that are not needed, and names that are integers: `JSON.stringify` writes these in another way. */
+/**
+ * Matches JSON that `JSON.stringify` may write differently: needless escapes, and member names that
+ * are integers.
+ */
 const NOT_NORMAL = /\\[u/]|"\d+":/
-/** Larger JSON would take too much of the heap as strings. */
+/**
+ * The size limit for rewriting. Larger JSON would take too much of the heap as strings, and is only
+ * compacted.
+ */
 const MAX_REWRITTEN_BYTES = 4 * 1024 * 1024
 const INTEGER_NAME = /^"(?:0|[1-9]\d*)"$/
-/** JavaScript puts the names that are integers below this first, in their order. */
+/** JavaScript puts member names that are integers below this limit first, in ascending order. */
 const END_OF_INDEXES = 2 ** 32 - 1
 
 /**
- * Checked JSON as `JSON.stringify` writes it, but with all digits of its numbers. It is rewritten as text, because a parsed object
- * such as `{"999":0}` takes hundreds of times its size, and one with the name `__proto__` loses it.
+ * Normalizes valid JSON from the input to what `JSON.stringify` would write, but keeps all digits
+ * of its numbers. It is rewritten as text, because a parsed object such as `{"999":0}` takes
+ * hundreds of times its size, and one with the name `__proto__` loses that member.
  */
 export function normalJson(json: Buffer): Buffer {
   const bytes = compactJson(json) ?? json
@@ -56,7 +63,7 @@ export function normalJson(json: Buffer): Buffer {
   return Buffer.from(nextText())
 }
 
-/** @param name with its quotes */
+/** Returns the sort key of a member name, which is given with its quotes. */
 function rankOf(name: string): number {
   return INTEGER_NAME.test(name)
     ? Math.min(Number(name.slice(1, -1)), END_OF_INDEXES)

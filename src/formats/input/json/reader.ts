@@ -16,16 +16,24 @@ import { DECLINED, findObjectLoop, type ObjectLoop } from './loop.ts'
 import { normalJson } from './normal.ts'
 import { type Ahead, JsonTables } from './tables.ts'
 
-/** What came last outside the objects. */
+/** The last token that the reader has passed outside the objects. */
 type Place = 'start' | '[' | 'object' | ',' | ']'
 
-/** So much of the input is searched for a field that an object lacks. */
+/** The amount of input that is searched for a field that a flag names and an object lacks. */
 const LOOK_AHEAD_BYTES = 64 * 1024 * 1024
-/** Every object of an export has these fields within its first bytes. */
+/**
+ * Matches the fields that every object of an export has within its first bytes. An export's rows
+ * may exceed the usual limit.
+ */
 const EXPORT_START = /"offset":\d+,"timestamp":-?\d+,"timestampType":/
 const EXPORT_START_BYTES = 512
 
-/** Reads JSON objects, however they are laid out: one on each line, indented, or in a list. Each object is a row. */
+/**
+ * Reads the records of a JSON input, whether its objects are one on each line, indented, or in a
+ * list. Each object is a row whose columns are its members, and objects with the same member names
+ * share one `Table` (formats/input/table.ts), which converts them. The reader is also the `Row`
+ * through which that table reads the current object.
+ */
 export class JsonReader implements TextReader, Row {
   position = 0
   line = 1
@@ -33,10 +41,13 @@ export class JsonReader implements TextReader, Row {
   readonly #buffer = new RowBuffer()
   readonly #items = new JsonItems(this.#buffer)
   #loop: ObjectLoop | undefined
-  /** Which of the two has scanned the current object. */
+  /** The scanner that holds the current object: `#items`, or the faster `#loop` in WebAssembly. */
   #cells: JsonItems | ObjectLoop = this.#items
   readonly #tables: JsonTables
-  /** The table of the last object, and its names as they were written. The next object seldom has others. */
+  /**
+   * The table of the last object, and its member names as they were written. The next object seldom
+   * has others.
+   */
   #last: { readonly table: Table; readonly names: readonly Buffer[] } | undefined
   readonly #hasValueSchema: boolean
   #views = new Views()
@@ -72,7 +83,9 @@ export class JsonReader implements TextReader, Row {
     }
   }
 
-  /** Scans the object at the position, and returns its table; undefined if more of the input must be seen first. */
+  /**
+   * Scans the object at `position`, and returns its table, or undefined if more input is needed.
+   */
   #scan(window: Views, isLast: boolean): Table | undefined {
     const { bytes } = window
     if (this.#loop !== undefined && this.#last !== undefined) {
@@ -90,7 +103,7 @@ export class JsonReader implements TextReader, Row {
     return undefined
   }
 
-  /** Advances to the next object; false if the bytes end before one. */
+  /** Advances to the next object. Returns false if the bytes end before one. */
   #findObject(bytes: Buffer): boolean {
     for (; this.position < bytes.length; this.position++) {
       const byte = bytes[this.position]
@@ -102,7 +115,7 @@ export class JsonReader implements TextReader, Row {
       if (byte === OPEN_LIST && (place === 'start' || place === ']')) this.#place = '['
       else if (byte === COMMA && needsComma) this.#place = ','
       else if (byte === CLOSE_LIST && (place === '[' || needsComma)) this.#place = ']'
-      // Files that were joined have a byte order mark where each of them began.
+      // Concatenated files have a byte order mark where each of them began.
       else if (UTF8_MARK.equals(bytes.subarray(this.position, this.position + UTF8_MARK.length)))
         this.position += UTF8_MARK.length - 1
       else
@@ -115,7 +128,10 @@ export class JsonReader implements TextReader, Row {
     return false
   }
 
-  /** A line is refused as a whole if something follows its object, so the rest of the line has to be seen first. */
+  /**
+   * Whether the rest of the object's line has been seen, and is valid. A line is refused as a whole
+   * if garbage follows its object, so the object cannot be added before.
+   */
   #isLineComplete(bytes: Buffer, isLast: boolean): boolean {
     if (this.#isList) return true
     for (let at = this.#end; at < bytes.length; at++) {
@@ -148,7 +164,10 @@ export class JsonReader implements TextReader, Row {
     return table
   }
 
-  /** Looks for a later object whose names pass the test; undefined until enough of the input is there. */
+  /**
+   * Searches the later objects for one whose names pass the test. Returns undefined if more input
+   * is needed.
+   */
   #search(test: (names: string) => boolean, isLast: boolean): Ahead | undefined {
     const { bytes } = this.#views
     const items = new JsonItems(this.#buffer)
@@ -163,7 +182,7 @@ export class JsonReader implements TextReader, Row {
         if (test(`[${names.join()}]`)) return 'found'
       }
     } catch (error) {
-      // The import ends at that object, and reports it with its line.
+      // The import will end at that invalid object, and report it with its line.
       if (error instanceof InvalidArgumentError) return 'unknown'
       throw error
     }
@@ -199,12 +218,13 @@ export class JsonReader implements TextReader, Row {
     const written = this.#views.bytes.subarray(this.position, this.#end)
     const hasNonFinite = this.#cells === this.#items && this.#items.hasNonFinite
     const json = hasNonFinite ? quoteNonFinite(written) : written
-    // A schema refuses a repeated name, of which the normal form keeps only the last.
+    // With a schema the JSON is not normalized, because the schema must refuse a repeated name, of
+    // which the normal form keeps only the last.
     return this.#hasValueSchema ? json : normalJson(json)
   }
 }
 
-/** Copies of the names of an object, as they are written. */
+/** Returns copies of an object's member names, as they are written. */
 function namesOf(items: JsonItems, bytes: Buffer): Buffer[] {
   const names = Array.from({ length: items.count }, (_, item) =>
     bytes.subarray(items.nameStarts[item], items.nameEnds[item]),

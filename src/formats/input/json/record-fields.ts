@@ -8,7 +8,10 @@ import { asBuffer, Views } from '../../../base/bytes/views.ts'
 import { afterBlanks, CLOSE_LIST, OPEN_LIST, OPEN_OBJECT } from '../../../base/text/json-scan.ts'
 import { INCOMPLETE, JsonItems, jsonKindOf, NotJsonError } from './items.ts'
 
-/** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */
+/**
+ * Parses the parts of a record that an input writes as JSON inside one cell: the headers, and bytes
+ * as `{"base64":"…"}`. They are scanned as bytes, because kcat prints headers that are not UTF-8.
+ */
 
 const buffer = new RowBuffer()
 const list = new JsonItems(buffer)
@@ -16,12 +19,19 @@ const header = new JsonItems(buffer)
 
 const HEADERS_HINT =
   'give JSON such as [["key","value"]], [{"key":"key","value":"value"}] or {"key":"value"}'
-/** No name that is looked for is longer. */
+/**
+ * The number of bytes that are compared of a member's name. No name that is looked for is longer.
+ */
 const MAX_NAME_BYTES = 16
-/** What stands before or after the text of `{"base64":"…"}` is shorter, even if it is indented. */
+/**
+ * An upper bound on the bytes before or after the text in `{"base64":"…"}`, even if it is indented.
+ */
 const WRAPPER_BYTES = 256
 
-/** The bytes of `{"base64":"…"}`, which is how an export writes what is not UTF-8; undefined for any other JSON. */
+/**
+ * Decodes `{"base64":"…"}`, which is how an export writes bytes that are not UTF-8. Returns
+ * undefined for any other JSON. `what` names the field in errors.
+ */
 export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undefined {
   const bytes = asBuffer(json)
   const start = /^\{\s*"base64"\s*:\s*"/.exec(bytes.toString('latin1', 0, WRAPPER_BYTES))?.[0]
@@ -36,14 +46,15 @@ export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undef
 }
 
 /**
- * Headers in any of the shapes that programs write. They are valid until the next call. Throws InvalidArgumentError.
+ * Parses headers in any of the shapes that programs write. The result is valid until the next call.
+ * Throws InvalidArgumentError.
  *
  *   [["a","1"],["b",null]]        kafkats
  *   [{"key":"a","value":"1"}]     rpk, Parquet, and kcl, which has "value_base64" for what is not UTF-8
  *   ["a","1","b",null]            kcat
  *   {"a":"1","b":null}            a map
  *
- * @param encoding of the values
+ * @param encoding The encoding of the header values.
  */
 export function parseHeaders(json: Uint8Array, encoding: Encoding): Headers {
   if (json.length === 0 || (json.length === 2 && json[0] === OPEN_LIST && json[1] === CLOSE_LIST))

@@ -5,27 +5,41 @@ import { TimeColumn } from '../time-column.ts'
 import { withValueColumn } from '../value-column.ts'
 import { NamedFields } from './named-fields.ts'
 
-/** The tables of so many sets of names are kept, if their names are short. */
+/**
+ * The number of tables that are cached. A table whose names are longer than the next limit is not
+ * cached.
+ */
 const MAX_TABLES = 1000
 const MAX_KEPT_NAMES_LENGTH = 4096
-/** Objects whose names are data could each have another column to note. */
+/**
+ * The most dropped columns that get a note. Objects whose member names are data could each bring
+ * another one.
+ */
 const MAX_NOTED_COLUMNS = 20
 
-/** The result of a search in the later objects. It is `unknown` if the search has ended before the input. */
+/**
+ * The result of searching the later objects for a field. It is `unknown` if the search gave up
+ * before the end of the input.
+ */
 export type Ahead = 'found' | 'absent' | 'unknown'
 
-/** The object that a reader is at. */
+/** The object at which the JSON reader stands. */
 export interface CurrentObject {
   readonly line: number
-  /** Whether a field is known to hold no object. */
+  /** Whether a member is known to hold no object. */
   readonly isPlain: (column: number) => boolean
-  /** Tests the names of the later objects. Returns undefined if more of the input must be seen first. */
+  /**
+   * Tests the member names of the later objects, given as a JSON list. Returns undefined if more
+   * input is needed.
+   */
   readonly search: (test: (names: string) => boolean) => Ahead | undefined
 }
 
 /**
- * The tables of a JSON input, one for each set of names. Its own names decide whether an object is a record or becomes a value as
- * a whole, so a line gives the same record in every file. An input that has both kinds is refused.
+ * Provides the `Table` that converts each object of a JSON input to a record. There is one for each
+ * list of member names, which are its columns. An object's own names decide whether it is a record
+ * or becomes a value as a whole, so a line gives the same record in every file. An input that has
+ * both kinds is refused.
  */
 export class JsonTables {
   #options: TableOptions
@@ -41,8 +55,10 @@ export class JsonTables {
   }
 
   /**
-   * The table of the next object; undefined if more of the input must be seen first. Throws InvalidArgumentError.
-   * @param names as a list of JSON
+   * Returns the table of the next object, or undefined if more input is needed. Throws
+   * InvalidArgumentError.
+   *
+   * @param names The object's member names, as a JSON list.
    */
   next(names: string, object: CurrentObject): Table | undefined {
     const last = this.#last
@@ -59,7 +75,10 @@ export class JsonTables {
     return (this.#last = table)
   }
 
-  /** A key or a time that a flag names is null where it is absent, unless no object has it. Returns false if more input must be seen. */
+  /**
+   * Checks that the key and timestamp fields that flags name exist. An object may lack them, and
+   * gets a null, unless no object has them. Returns false if more input is needed.
+   */
   #checkNamedFields(table: Table, object: CurrentObject): boolean {
     const { columns, file, namedFields } = this.#options
     for (const field of ['key', 'timestamp'] as const) {
@@ -68,7 +87,8 @@ export class JsonTables {
       const has = ({ layout }: Table): boolean => layout[field] !== -1
       if (has(table)) this.#named.markFound(field)
       if (this.#named.isExpected(field)) continue
-      // Of several files, a later one may have the field.
+      // If there are several files, a later one may have the field, so searching this one proves
+      // nothing.
       const ahead =
         file === undefined ? object.search((names) => has(this.#tableOf(names))) : 'unknown'
       if (ahead === undefined) return false

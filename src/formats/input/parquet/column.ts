@@ -12,7 +12,10 @@ import { NO_LEVELS, type Page, readDictionary, readPage, type StoredPage } from 
 import { readerOf, skipStruct } from '../../parquet/thrift.ts'
 import { type ColumnDecoder, conversionOf, type ValueOptions } from './values.ts'
 
-/** A page's header is tried with so many bytes first. Its statistics can make it longer. */
+/**
+ * The number of bytes that are first read for a page's header. More are read if its statistics make
+ * it longer.
+ */
 const HEADER_BYTES = 1024
 const MAX_HEADER_BYTES = 64 * 1024 * 1024
 
@@ -24,8 +27,9 @@ const NO_PAGE: Page = {
 }
 
 /**
- * The values of one physical column in one row group, one by one. It holds a page at a time: the library's own readers decode a whole
- * row group, which can be a whole file. Throws what the library throws for a damaged file.
+ * Reads the values of one physical column of a Parquet row group, one by one. It keeps only one
+ * page in memory, whereas hyparquet's own readers decode a whole row group, which can be the whole
+ * file. For a damaged file it throws plain errors, which the reader of the file wraps.
  */
 export class ColumnCursor {
   readonly #read: ReadBytes
@@ -33,18 +37,18 @@ export class ColumnCursor {
   readonly #convert: ((stored: unknown) => unknown) | undefined
   readonly #maxDefinitionLevel: number
   #position: number
-  /** Entries, null ones included, in the pages that have not been read. */
+  /** The number of entries, including nulls, in the pages that have not been read. */
   #unread: number
   #dictionary: ValueAt | undefined
   #page = NO_PAGE
-  /** Entries of the page whose levels have not been read. */
+  /** The number of entries in the current page whose levels have not been read. */
   #left = 0
-  /** So many of the next entries have the two levels below. */
+  /** The number of next entries that all have `#definitionLevel` and `#repetitionLevel`. */
   #alike = 0
   #definitionLevel = 0
   #repetitionLevel = 0
 
-  /** @param schemaPath from the root of the schema to the column */
+  /** @param schemaPath The nodes from the root of the schema to the column. */
   constructor(read: ReadBytes, chunk: Chunk, schemaPath: SchemaTree[], options: ValueOptions) {
     const { element } = schemaPath.at(-1) ?? {}
     if (element?.type === undefined) throw new Error('a column has no type')
@@ -74,13 +78,19 @@ export class ColumnCursor {
     this.#unread = chunk.entryCount
   }
 
-  /** How many of the optional and repeated fields on the way to the next value are there. */
+  /**
+   * The next entry's definition level: how many of the optional and repeated fields on its path are
+   * present.
+   */
   get definitionLevel(): number {
     if (this.#alike === 0) this.#readLevels()
     return this.#definitionLevel
   }
 
-  /** Which of the repeated fields on that way the next value continues; 0 if it begins a row, and at the end. */
+  /**
+   * The next entry's repetition level: which repeated field on its path it continues. It is 0 if
+   * the entry begins a row, and at the end.
+   */
   get repetitionLevel(): number {
     if (this.#alike === 0) {
       if (this.#left === 0 && this.#unread <= 0) return 0
@@ -89,7 +99,7 @@ export class ColumnCursor {
     return this.#repetitionLevel
   }
 
-  /** The next value, or null. */
+  /** Consumes the next entry, and returns its value or null. */
   take(): unknown {
     const isNull = this.definitionLevel < this.#maxDefinitionLevel
     this.#alike--

@@ -6,8 +6,9 @@ import { Runs } from './runs.ts'
 import { type Reader, readerOf } from '../../parquet/thrift.ts'
 
 /**
- * The values of a page, each decoded when it is asked for. The library makes an object of every text in a page, and a page of every
- * column is in memory at once. After the last value these functions return undefined or throw RangeError.
+ * Decodes the values of a Parquet page lazily, one for each call. hyparquet would make an object of
+ * every string in a page, and a page of every column is in memory at once. After the last value,
+ * the returned functions give undefined or throw RangeError.
  *
  * Parquet: parquet-format, Encodings.md
  */
@@ -38,7 +39,8 @@ export function valuesOf(
     case 'BYTE_STREAM_SPLIT':
       return each(fixedValues(joinedStreams(bytes, element), element))
     case 'DELTA_BINARY_PACKED': {
-      // DuckDB writes a UINTEGER with 33 bits, of which the library keeps all only in 64.
+      // DuckDB writes the deltas of a UINTEGER with 33 bits, which hyparquet keeps only if it
+      // decodes them as 64-bit integers.
       const isWide = element.converted_type === 'UINT_32'
       const List = element.type === 'INT32' && !isWide ? Int32Array : BigInt64Array
       const numbers = readDeltas<Int32Array | BigInt64Array>(readerOf(bytes), page.entryCount, List)
@@ -102,7 +104,7 @@ function within(views: Views, start: number, end: number): Uint8Array | undefine
   return end <= views.bytes.length ? views.of(start, end) : undefined
 }
 
-/** Each value follows its length. */
+/** Decodes byte arrays in the PLAIN encoding, in which each value follows its length. */
 function byteArrays(bytes: Uint8Array): NextValue {
   const views = new Views(asBuffer(bytes))
   const { view } = readerOf(bytes)
@@ -114,7 +116,10 @@ function byteArrays(bytes: Uint8Array): NextValue {
   }
 }
 
-/** The page has the first byte of every value, then the second byte of every value, and so on. */
+/**
+ * Undoes BYTE_STREAM_SPLIT, in which the page has the first byte of every value, then the second
+ * byte of every value, and so on.
+ */
 function joinedStreams(
   bytes: Uint8Array,
   { type, type_length: length = 1 }: SchemaElement,
@@ -145,7 +150,7 @@ function readDeltas<T extends Int32Array | BigInt64Array>(
   return numbers
 }
 
-/** The page has all lengths, and then all values. */
+/** Decodes DELTA_LENGTH_BYTE_ARRAY, in which the page has all lengths, and then all values. */
 function afterLengths(bytes: Uint8Array, maxCount: number): () => Uint8Array | undefined {
   const views = new Views(asBuffer(bytes))
   const reader = readerOf(bytes)
@@ -154,7 +159,10 @@ function afterLengths(bytes: Uint8Array, maxCount: number): () => Uint8Array | u
   return () => within(views, reader.offset, (reader.offset += lengths[index++] ?? Infinity))
 }
 
-/** The page says how many bytes each value shares with the one before it, and then has the rest of each. */
+/**
+ * Decodes DELTA_BYTE_ARRAY, in which the page says how many bytes each value shares with the one
+ * before it, and then has the rest of each.
+ */
 function afterPrefixes(bytes: Uint8Array, maxCount: number): NextValue {
   const reader = readerOf(bytes)
   const shared = readDeltas(reader, maxCount, Int32Array)

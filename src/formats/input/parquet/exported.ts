@@ -1,22 +1,33 @@
+/**
+ * Lets `import` restore the keys and values of a Parquet file that `export` wrote with decoders.
+ * Such a file has a description in its footer (formats/export/description.ts), which says how the
+ * decoded JSON was mapped to columns.
+ */
 import type { FileMetaData, SchemaTree } from 'hyparquet'
 import { readDescription } from '../../export/description.ts'
 import { keepsBytes } from '../decoded-parts.ts'
 import type { TableOptions } from '../table.ts'
 import { isText } from './values.ts'
 
-/** What the description of an export adds to its schema. */
+/** The facts that an export's description adds to the file's schema. */
 export interface Exported {
-  /** Columns of decoded keys or values. Whatever type they have, their JSON is the key or value. */
+  /**
+   * The columns of decoded keys or values. Whatever type such a column has, its JSON is the key or
+   * value.
+   */
   readonly decoded: Set<SchemaTree>
-  /** Of those, the columns of texts that were strings of JSON, and get their quotes again. */
+  /** The decoded columns whose texts were JSON strings, and get their quotes back. */
   readonly quoted: Set<SchemaTree>
-  /** Fields that are left out of their object if they are null. */
+  /** The fields that are left out of their object if they are null. */
   readonly absent: Set<SchemaTree | undefined>
   /** The decoders that have changed the bytes of keys and values. */
   readonly decoders: { key?: string; value?: string }
 }
 
-/** Reads what a file of `export` says about itself, and gives its columns of JSON text that type in the schema. */
+/**
+ * Reads the description of a file that `export` wrote. It also changes the type of the text columns
+ * that hold JSON to JSON, in `schema` itself. For any other file the result is empty.
+ */
 export function applyDescription(
   metadata: FileMetaData,
   schema: SchemaTree,
@@ -55,7 +66,10 @@ export function applyDescription(
   return exported
 }
 
-/** Another program may have kept the description and changed the columns. */
+/**
+ * Finds a field by its path. It may be missing, because another program may have kept the
+ * description and changed the columns.
+ */
 function findNode(schema: SchemaTree, path: readonly string[]): SchemaTree | undefined {
   return path.reduce<SchemaTree | undefined>(
     (node, name) => node?.children.find(({ element }) => element.name === name),

@@ -7,27 +7,31 @@ import { findListElement } from './lists.ts'
 import { Entries, isVariant, Items, type ValueOptions } from './values.ts'
 import { variantReaderOf } from './variant.ts'
 
-/** A field of the schema, which may be a list, a map or a struct. */
+/** The reader of one field of a Parquet schema, which may be a list, a map or a struct. */
 export interface Field {
-  /** Its value in the next row, or in the next item of the list that it is in. */
+  /**
+   * Consumes and returns the field's value in the next row, or in the next item of the list that
+   * contains it.
+   */
   readonly take: () => unknown
-  /** The physical columns below it. */
+  /** The cursors of the physical columns below the field. */
   readonly cursors: readonly ColumnCursor[]
 }
 
-/** What all fields of one column of the table share. */
+/** The context that all fields below one top-level column share. */
 interface FieldContext extends Pick<Exported, 'absent'> {
   readonly cursorOf: (path: SchemaTree[]) => ColumnCursor
   readonly options: ValueOptions
 }
 
 /**
- * Puts nested values together again from their physical columns. A value's definition level says how many of the optional and
- * repeated fields above it are there, and its repetition level says which list it continues.
+ * Returns the reader of a field, which reassembles nested values from their physical columns. A
+ * value's definition level says how many of the optional and repeated fields above it are present,
+ * and its repetition level says which list it continues.
  *
  * Parquet: parquet-format, README.md ("Nested Encoding") and LogicalTypes.md
  *
- * @param path from the root of the schema to the field's parent
+ * @param path The nodes from the root of the schema to the field's parent.
  */
 export function fieldOf(
   node: SchemaTree,
@@ -57,7 +61,7 @@ export function fieldOf(
   const isInVariant = path.some(isVariant)
   const take = (): unknown => {
     if (repetition !== 'REQUIRED' && (first?.definitionLevel ?? 0) < definitionLevel) {
-      // Every column below has one entry for what is missing.
+      // A null or an empty list has one entry in every column below it, which must be consumed.
       for (const cursor of cursors) cursor.take()
       return repetition === 'REPEATED' ? [] : null
     }
@@ -70,7 +74,10 @@ export function fieldOf(
   return { take, cursors }
 }
 
-/** Reads one occurrence of a group that is there; undefined for what is no group. */
+/**
+ * Returns a function that reads one occurrence of a group that is present. Returns undefined if the
+ * node is no group.
+ */
 function contentOf(
   node: SchemaTree,
   parent: SchemaTree | undefined,

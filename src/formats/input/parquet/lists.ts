@@ -1,6 +1,6 @@
 /**
- * A LIST has one repeated field. That field wraps the element, or in the files of old writers it is
- * the element itself.
+ * Finds the element of a LIST in a Parquet schema. A LIST has one repeated field, which wraps the
+ * element or, in the files of old writers, is the element itself.
  *
  * Parquet: parquet-format, LogicalTypes.md ("Backward-compatibility rules")
  */
@@ -10,7 +10,7 @@ export function isRepeated({ element }: SchemaTree): boolean {
   return element.repetition_type === 'REPEATED'
 }
 
-/** Undefined for what is no list. */
+/** Returns the node of a list's element, or undefined if the node is no list. */
 export function findListElement({ element, children }: SchemaTree): SchemaTree | undefined {
   const [repeated] = children
   if (element.converted_type !== 'LIST' || repeated === undefined) return undefined

@@ -7,22 +7,25 @@ import { dictionaryOf, type NextValue, type ValueAt, valuesOf } from './encoding
 import { Runs } from './runs.ts'
 import type { ColumnDecoder } from './values.ts'
 
-/** A page as it is in the file. */
+/** A Parquet page as it is stored in the file, still compressed. */
 export interface StoredPage {
   readonly header: PageHeader
   readonly bytes: Uint8Array
 }
 
-/** A page of data. It has an entry for every value and every null, and two levels for each entry. */
+/**
+ * An opened data page. It has an entry for every value and every null, and a repetition and a
+ * definition level for each entry.
+ */
 export interface Page {
   readonly entryCount: number
   readonly repetitionLevels: Runs
   readonly definitionLevels: Runs
-  /** The next value that is not null, as it is stored. */
+  /** Returns the next value that is not null, in its physical type. */
   readonly nextValue: NextValue
 }
 
-/** The levels of a column in which all are 0. */
+/** The levels of a column whose maximum level is 0, and which therefore stores none. */
 export const NO_LEVELS = new Runs(new Uint8Array(0), 0)
 
 export function readDictionary({ header, bytes }: StoredPage, decoder: ColumnDecoder): ValueAt {
@@ -31,7 +34,8 @@ export function readDictionary({ header, bytes }: StoredPage, decoder: ColumnDec
 }
 
 /**
- * Opens a page of data; undefined for another kind of page.
+ * Opens a data page. Returns undefined for an empty page or another kind of page. The two versions
+ * have these layouts:
  *
  *   version 1   compressed: repetition levels, definition levels (each after its length), values
  *   version 2   repetition levels, definition levels (their lengths are in the header), compressed: values
@@ -65,7 +69,8 @@ export function readPage(
   const rest = page.subarray(end)
   const isCompressed = second !== undefined && second.is_compressed !== false
   const opened = { entryCount, repetitionLevels, definitionLevels }
-  // A page of nulls may have no bytes for its values, not even those that a codec or an encoding begins with.
+  // A page of nulls may have no bytes for its values, not even the header of a codec or an
+  // encoding.
   if (size === end) return { ...opened, nextValue: () => undefined }
   const values = isCompressed ? decompressPage(rest, size - end, codec, CODECS) : rest
   return { ...opened, nextValue: valuesOf(values, { encoding, entryCount }, element, dictionary) }

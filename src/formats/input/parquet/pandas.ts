@@ -1,5 +1,7 @@
 /**
- * pandas stores no column for an index whose integers are evenly spaced. It only describes their range in the footer, as JSON:
+ * Recovers the index of a table that pandas wrote as Parquet, so that `import` can add it as a
+ * column. pandas stores no column for an index whose integers are evenly spaced. It only describes
+ * their range in the footer, as JSON:
  *
  *   {"index_columns":[{"kind":"range","name":"id","start":101,"stop":104,"step":1}]}
  */
@@ -12,7 +14,10 @@ export interface RangeIndex {
   readonly step: bigint
 }
 
-/** Undefined if the file has no such index with a name. Throws if its description cannot be read. */
+/**
+ * Returns the file's range index, or undefined if it has none with a name. Throws if its
+ * description is invalid.
+ */
 export function findRangeIndex(metadata: FileMetaData): RangeIndex | undefined {
   const text = metadata.key_value_metadata?.find(({ key }) => key === 'pandas')?.value
   if (text?.includes('"range"') !== true) return undefined
@@ -26,7 +31,8 @@ export function findRangeIndex(metadata: FileMetaData): RangeIndex | undefined {
   if (typeof name !== 'string' && typeof name !== 'bigint') return undefined
   if (typeof start !== 'bigint' || typeof stop !== 'bigint' || typeof step !== 'bigint' || !step)
     throw new Error('the range of its index of pandas is not valid')
-  // A part of a table keeps the description of the whole, and pandas does not believe it either.
+  // A file with part of a table keeps the description of the whole. pandas ignores such a range
+  // too.
   const count = (stop - start + step - (step > 0n ? 1n : -1n)) / step
   return count === metadata.num_rows ? { name: String(name), start, step } : undefined
 }

@@ -31,17 +31,20 @@ import {
 } from './values.ts'
 
 const MAGIC = 'PAR1'
-/** After so many rows or bytes the batches are appended and signals are handled. */
+/**
+ * The most rows and bytes in one group of records. After each group, its batches are appended and
+ * signals are handled.
+ */
 const GROUP_ROWS = 2048
 const GROUP_BYTES = 4 * 1024 * 1024
 
 /**
- * The records of a Parquet file. It closes the source.
+ * Reads the records of a Parquet file for `import`, and closes the source.
  *
- * Throws InvalidInputError for a file that is not Parquet, is damaged, or uses a codec that is not supported, and
- * InvalidLineError, which names the row.
+ * Throws InvalidInputError for a file that is not Parquet, is damaged, or uses an unsupported
+ * codec. Throws InvalidLineError, which names the row, for a row that is refused.
  *
- * @param onProgress called with about how many bytes of the file are done
+ * @param onProgress Called with an estimate of how many bytes of the file are done.
  */
 export async function* parquetRecords(
   source: ParquetSource,
@@ -60,7 +63,8 @@ export async function* parquetRecords(
     const { metadata, groups } = readFooter(read, size)
     const filler = new TableFiller(options.onNote, { file: path, unit: 'row' })
     let rows: ParquetRows | undefined
-    // The footer's own count of rows is 0 in the files of some writers.
+    // The row groups' counts are used, because the footer's own count of rows is 0 in the files of
+    // some writers.
     for (const [index, readGroup] of groups.entries()) {
       const group = readGroup()
       if (group.rowCount === 0) continue
@@ -88,13 +92,13 @@ function refuseOtherFile(path: string, size: number, read: ReadBytes): void {
   }
 }
 
-/** The errors of the library are about the file. */
+/** Wraps an error of hyparquet or of our decoders as an InvalidInputError about the file. */
 function unreadable(path: string, error: unknown): unknown {
   if (error instanceof InvalidInputError || error instanceof InvalidLineError) return error
   const isDamage =
     (error instanceof RangeError || error instanceof TypeError) && !isMachineFailure(error)
   let reason = isDamage ? `it is damaged (${error.message})` : messageOf(error)
-  // Only its text tells the overflow of the stack from another RangeError.
+  // Only its message distinguishes a stack overflow from another RangeError.
   if (isDamage && error.message.includes('call stack'))
     reason = 'a VARIANT or another value is nested too deeply'
   return new InvalidInputError(`${path} cannot be read as Parquet: ${reason}`, {
@@ -104,18 +108,24 @@ function unreadable(path: string, error: unknown): unknown {
   })
 }
 
-/** The rows of a file, one at a time. */
+/**
+ * Converts the rows of a Parquet file to records, one at a time. The object is also the `Row`
+ * through which `Table` (formats/input/table.ts) reads the current row.
+ */
 class ParquetRows implements Row {
-  /** Rows of the row group that have not been read. */
+  /** The number of unread rows in the current row group. */
   left = 0
   #count = 0
   readonly #path: string
   readonly #schema: SchemaTree
   readonly #options: TableOptions & ValueOptions
   readonly #exported: Exported
-  /** It becomes a column after those of the file. */
+  /**
+   * The range index that pandas describes in the footer, which becomes a column after those of the
+   * file.
+   */
   readonly #index: RangeIndex | undefined
-  /** For each column, what a cell is that is neither text nor bytes. */
+  /** For each column, the kind of a cell whose value is neither text nor bytes. */
   readonly #otherKinds: readonly CellKind[]
   readonly #table: Table
   readonly #members: readonly JsonMember[]
@@ -149,7 +159,8 @@ class ParquetRows implements Row {
     this.#isText = elements.map(isText)
     this.#isTime = elements.map(isTimestamp)
     try {
-      // Text may be the JSON of whole values, and a struct has no type of its own.
+      // Only a column of another type than BYTE_ARRAY is known to hold no whole values. Text may be
+      // their JSON, and a struct has no physical type.
       const isPlain = (column: number): boolean =>
         (elements[column]?.type ?? 'BYTE_ARRAY') !== 'BYTE_ARRAY' &&
         elements[column]?.logical_type?.type !== 'NULL'
