@@ -1,3 +1,8 @@
+/**
+ * Lists the groups of a node from its files, with their members, offsets and lag, for the `groups`
+ * command. It replays `__consumer_offsets` and `__share_group_state`, and compares the offsets with
+ * the logs in the same log directories.
+ */
 import {
   GroupReplay,
   type GroupType,
@@ -38,28 +43,48 @@ const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
 const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n
 
-/** A partition that a group reads: what it committed there, or the start offset of a share group, beside the log. */
+/**
+ * A group's position in one partition, compared with the log. The position is the committed offset,
+ * or the start offset of a share group.
+ */
 export interface GroupOffset {
   readonly topic: string
   readonly partition: number
-  /** −1 if nothing was committed yet, or a share group has not read there. */
+  /**
+   * The offset, or −1 if nothing was committed yet, or a share group has not read the partition.
+   */
   readonly offset: bigint
-  /** −1 if it was not said. */
+  /** The leader epoch that was committed with the offset, or −1. */
   readonly leaderEpoch: number
   readonly metadata: string
-  /** In milliseconds; −1 without a commit. */
+  /** The time of the commit in milliseconds, or −1 without a commit. */
   readonly commitTimestamp: bigint
-  /** Where a consumer can read up to; null if the partition is not in this root. */
+  /**
+   * The offset up to which a consumer can read, or null if the partition is not in these log
+   * directories.
+   */
   readonly logEndOffset: bigint | null
-  /** Where a consumer of committed records can read up to, because of open transactions; null like `logEndOffset`. */
+  /**
+   * The offset up to which a `read_committed` consumer can read, which open transactions hold back.
+   * Null like `logEndOffset`.
+   */
   readonly lastStableOffset: bigint | null
-  /** Records between the two, without those that a share group has done; null if that is not known. */
+  /**
+   * The number of offsets from `offset` to `logEndOffset`, without the records that a share group
+   * has completed. Null if it is unknown.
+   */
   readonly lag: bigint | null
   /**
-   * `orphaned`: there is no such partition any more. `expired`: the group is gone for longer than a broker keeps offsets, by its
-   * default. `deleted-records`: the log starts above the offset. `elsewhere`: the partition is not in this root. `uncommitted`: a member
-   * reads it and has committed nothing yet. The lag of these two is not known. `only-markers`, `only-aborted`: the lag is made of
-   * transaction markers, or of aborted records too, and no committed record is left to read.
+   * The reason why the offset or the lag needs attention, or null:
+   * - `orphaned`: the partition no longer exists.
+   * - `expired`: the group has been gone for longer than a broker keeps offsets by default.
+   * - `deleted-records`: the log starts above the offset.
+   * - `elsewhere`: the partition is not in these log directories, so the lag is unknown.
+   * - `uncommitted`: a member reads the partition and has committed nothing yet, so the lag is
+   *   unknown.
+   * - `only-markers`: the lag consists of transaction markers, and no committed record is left to
+   *   read.
+   * - `only-aborted`: the same, but the lag also has aborted records.
    */
   readonly problem:
     | 'orphaned'
@@ -69,7 +94,10 @@ export interface GroupOffset {
     | 'uncommitted'
     | WithoutRecords
     | null
-  /** The log ends before the offset, so a consumer is reset, or skips records once the log has grown. */
+  /**
+   * Set if the log ends before the offset. A consumer is then reset, or skips records once the log
+   * has grown.
+   */
   readonly isBeyondLogEnd?: true
 }
 
@@ -78,7 +106,7 @@ export interface GroupMember {
   readonly groupInstanceId: string | null
   readonly clientId: string
   readonly clientHost: string
-  /** `topic-partition` each. */
+  /** The member's partitions, such as `orders-0`. */
   readonly partitions: readonly string[]
 }
 
@@ -89,34 +117,40 @@ export interface GroupSummary {
   readonly protocolType: string | null
   readonly assignor: string | null
   readonly members: readonly GroupMember[]
-  /** Of all offsets whose logs are here; null if there is none. */
+  /** The sum of the known lags, or null if none is known. */
   readonly lag: bigint | null
   readonly offsets: readonly GroupOffset[]
 }
 
 export interface GroupsOfRoot {
   readonly groups: readonly GroupSummary[]
-  /** What could not be read; the groups are those of the rest. */
+  /** The errors for what could not be read. The groups come from the rest. */
   readonly errors: readonly KafkatsError[]
-  /** Records of the two topics that a newer Kafka wrote, or that are not valid. */
+  /** The number of records of the two topics that a newer Kafka wrote, or that are invalid. */
   readonly unreadable: number
-  /** Why groups may be missing, one sentence each. */
+  /** The reasons why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
   readonly ends: Pick<LogEnds, 'absenceAt'>
 }
 
 export interface ListGroupsOptions extends SummaryOptions {
-  /** The time at which offsets are judged to have expired, in milliseconds; the present by default. */
+  /** The time in milliseconds by which offsets count as expired. The default is the present. */
   readonly now?: bigint | undefined
 }
 
-/** What a caller will show. Lost offsets count only there, but a damaged log end counts wherever a group reads. */
+/**
+ * The groups and topics that the caller will show. Lost offsets are reported only for these, but a
+ * damaged log end is reported wherever a group reads.
+ */
 interface OffsetChoice {
   readonly groupIds?: readonly string[] | undefined
   readonly topics?: readonly TopicChoice[]
 }
 
-/** The groups of one node. With a topic, only those that read it. */
+/**
+ * Returns the groups of one node. If the source selects a topic, only the groups that read it are
+ * returned.
+ */
 export async function listGroups(
   source: Source,
   options: ListGroupsOptions,
@@ -137,7 +171,10 @@ export async function listGroups(
   return groups
 }
 
-/** A loss in the topics of the coordinators hides commits, and one at the end of a log makes its lag wrong. */
+/**
+ * Reports the lost offsets that affect the result. A loss in the topics that store groups hides
+ * commits, and one at the end of a log makes its lag wrong.
+ */
 function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
   const read = new Set(
     groups.flatMap(({ offsets }) => offsets.map((it) => `${it.topic}-${it.partition}`)),
@@ -149,7 +186,10 @@ function checkLosses(source: Source, { groups, ends }: GroupsOfRoot): void {
   }
 }
 
-/** The groups that read a chosen partition, with their offsets and lag there. All groups if no topic is chosen. */
+/**
+ * Returns the groups that read a selected partition, with only their offsets and lag in those
+ * partitions. Returns all groups if no topic is selected.
+ */
 export function groupsReading(
   groups: readonly GroupSummary[],
   choices: readonly TopicChoice[],
@@ -169,9 +209,10 @@ function isAmong(choices: readonly TopicChoice[], place: Place): boolean {
 }
 
 /**
- * The groups of a node's log directories, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
- * Yields the bytes of those two topics that it has read.
- * @param now in milliseconds, for offsets that expire
+ * Reads the groups of a node's log directories from `__consumer_offsets` and `__share_group_state`,
+ * and computes their lag from the logs in those directories. Yields the number of bytes read from
+ * the two topics so far.
+ * @param now the time in milliseconds by which offsets count as expired
  */
 export function* groupsOf(
   named: NodePaths,
@@ -217,11 +258,15 @@ export function* groupsOf(
   return { groups, errors, unreadable, ends, notes: [...notes, ...doubts] }
 }
 
+/** Returns whether a partition belongs to one of the two topics that store groups. */
 export function keepsGroups({ topic }: Place): boolean {
   return topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC
 }
 
-/** Replays the partitions that keep groups, and yields the bytes that it has read. What is damaged is put into `errors`. */
+/**
+ * Replays the partitions that store groups, and yields the number of bytes read so far. Damage is
+ * added to `errors`. The result's `doubts` are notes on transactions whose outcome is uncertain.
+ */
 export function* replayGroupTopics(
   partitions: readonly PartitionPath[],
   errors: KafkatsError[],
@@ -239,7 +284,8 @@ export function* replayGroupTopics(
   const doubts: string[] = []
   let doneBytes = 0
   for (const each of partitions.filter(keepsGroups)) {
-    // Replaying a partition again leaves the last value of each key, as the first time would have.
+    // This runs again if a broker changes the partition meanwhile. That is harmless, because a
+    // second replay also leaves the last value of each key.
     const replayOnce = (listed: PartitionPath): { errors: KafkatsError[]; doubts: string[] } => {
       const found = { errors: [] as KafkatsError[], doubts: [] as string[] }
       attempt(found.errors, () => {
@@ -266,7 +312,9 @@ interface Place {
   readonly partition: number
 }
 
-/** Start and end of logs, each opened once. */
+/**
+ * Looks up the start and end offsets of the logs that groups read, and opens each log only once.
+ */
 class LogEnds {
   readonly #partitions: ReadonlyMap<string, PartitionPath>
   readonly #errors: KafkatsError[]
@@ -312,7 +360,10 @@ class LogEnds {
     return this.#endOf(path).absence
   }
 
-  /** Why there is a lag and nothing to read; null if there may be. */
+  /**
+   * Returns the reason why the offsets from `from` up to `to` hold no committed record, or null if
+   * they may hold one.
+   */
   withoutRecords({ topic, partition }: Place, from: bigint, to: bigint): WithoutRecords | null {
     const path = this.#partitions.get(`${topic}-${partition}`)
     if (path === undefined || from >= to) return null
@@ -323,7 +374,10 @@ class LogEnds {
     return this.#ask(path, (listed) => withoutRecords(listed, range)) ?? null
   }
 
-  /** Undefined after an error, and for a partition that was deleted meanwhile, whose lag is simply unknown. */
+  /**
+   * Runs `work` on a partition. Returns undefined after an error, which is recorded, and for a
+   * partition that was deleted meanwhile, whose lag is simply unknown.
+   */
   #ask<T>(
     path: PartitionPath,
     work: (listed: PartitionPath) => T,
@@ -337,7 +391,7 @@ class LogEnds {
 }
 
 /**
- * The start offset of a share group, and how many records it has not done.
+ * Returns the start offset of a share group, with the number of records that it has not completed.
  *
  * Kafka: coordinator/group/GroupCoordinatorService.java, `computeShareGroupLagAndBuildResponse`
  */
@@ -405,7 +459,7 @@ function groupOffset(
   }
 }
 
-/** A partition that a member reads, and for which there is no commit. */
+/** Returns the row for a partition that a member reads, and for which the group has no commit. */
 function uncommitted(place: Place, ends: LogEnds): GroupOffset {
   const end = ends.of(place)
   return {
@@ -421,14 +475,15 @@ function uncommitted(place: Place, ends: LogEnds): GroupOffset {
   }
 }
 
-/** What members read. */
+/** Yields the partitions that are assigned to the members. */
 function* assignedTo(
   members: readonly Pick<ReplayedGroup['members'][number], 'assigned'>[],
   image: MetadataImage | undefined,
 ): Generator<Place, void> {
   for (const { topic, topicId, partitions } of members.flatMap(({ assigned }) => assigned)) {
     const name = topic ?? image?.topicsById.get(topicId ?? '')?.name ?? topicId ?? ''
-    // A task is for the partitions of the largest of its topics.
+    // A streams task has the partition numbers of its largest topic, so those that a smaller topic
+    // lacks are skipped.
     const known = topicId === undefined ? image?.topics.get(name)?.partitions : undefined
     for (const partition of partitions) {
       if (known === undefined || known[partition] !== undefined) yield { topic: name, partition }
@@ -436,12 +491,19 @@ function* assignedTo(
   }
 }
 
-/** A killed broker leaves an old high watermark. What the group has read was below the real one. */
+/**
+ * Returns the offset up to which a consumer can read. A killed broker leaves an old high watermark,
+ * so a committed offset above it shows that the real one was at least that high.
+ */
 function readableTo({ highWatermark, logEndOffset }: PartitionOffsets, committed: bigint): bigint {
   return committed > highWatermark && committed <= logEndOffset ? committed : highWatermark
 }
 
-/** Kafka: ClassicGroup.offsetExpirationCondition, and ConsumerGroup's, for a group without members */
+/**
+ * Returns whether an offset has expired, which happens only in a group without members.
+ *
+ * Kafka: `offsetExpirationCondition` of ClassicGroup and ConsumerGroup
+ */
 function isExpired(committed: CommittedOffset, group: ReplayedGroup, now: bigint): boolean {
   if (group.members.length > 0) return false
   if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
@@ -475,7 +537,7 @@ function summaryOf(
   }
 }
 
-/** Null if no lag is known. */
+/** Returns the sum of the known lags, or null if none is known. */
 export function totalLag(offsets: readonly GroupOffset[]): bigint | null {
   const lags = offsets.flatMap(({ lag }) => lag ?? [])
   return lags.length === 0 ? null : lags.reduce((sum, lag) => sum + lag, 0n)

@@ -1,3 +1,7 @@
+/**
+ * The work of the `info` command. It describes a log directory, a partition directory or a file on
+ * one screen, and suggests the commands to run next.
+ */
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
@@ -51,7 +55,7 @@ import { metadataModeOf } from '../../internal-topics/placement/zookeeper.ts'
 import { namedTarget } from '../dump/named-files.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
-/** Values of facts, by what they measure. */
+/** The value of one fact about a path. */
 export type Fact =
   | string
   | number
@@ -61,31 +65,46 @@ export type Fact =
   | Readonly<Record<string, string>>
   | readonly string[]
 
-/** What a path is, in one screen. */
+/** A short description of a path. */
 export interface PathInfo {
   readonly path: string
   readonly kind: 'data-root' | 'partition' | 'file'
-  /** By their names in camel case; those with `Timestamp` are milliseconds, those with `bytes` are bytes. */
+  /**
+   * The facts, by their names in camel case. A name with `Timestamp` has milliseconds, and one with
+   * `bytes` has bytes.
+   */
   readonly facts: Readonly<Record<string, Fact>>
-  /** What looks wrong at a glance; `verify` checks everything. */
+  /** The problems that show without reading whole logs. `verify` checks everything. */
   readonly problems: readonly string[]
-  /** What is no damage, and matters all the same: an open transaction, what is not on this disk, and what a broker would soon delete. */
+  /**
+   * Facts that matter but are no damage: an open transaction, data that is not on this disk, and
+   * records that a broker would soon delete.
+   */
   readonly notes: readonly string[]
-  /** What a mirror lacks; absent outside of mirrors. It lists only the chosen topic, if there is one. */
+  /**
+   * The completeness of a mirror, absent for any other path. If a topic is selected, it lists only
+   * that topic.
+   */
   readonly mirror?: MirrorState
-  /** Commands that say more, the most useful first. */
+  /** Commands that give more detail, the most useful first. */
   readonly next: readonly { readonly command: string; readonly why: string }[]
 }
 
-/** What a path is, and whether its logs are sound. */
+/** A description of a path, with the result of verifying its logs if they are small. */
 export interface CheckedInfo extends PathInfo {
-  /** How much verify finds, by severity; null if the logs are too large to be read for a glance. */
+  /**
+   * The number of findings of `verify` by severity, or null if the logs are too large for a quick
+   * check.
+   */
   readonly found: SeverityCounts | null
-  /** The disk of a log directory is full, and the first of `problems` says so. */
+  /** Set if the disk of a log directory is full. The first of `problems` then says so. */
   readonly isDiskFull?: true
 }
 
-/** Up to this many bytes of logs are verified, in at most so many partitions. */
+/**
+ * `info` verifies the logs only if they have at most this many bytes, in at most
+ * {@link MAX_VERIFIED_PARTITIONS} partitions.
+ */
 const VERIFIED_BYTES = 64 * 1024 * 1024
 const VERIFIED_PARTITIONS = 500
 const SHOWN_FINDINGS = 5
@@ -93,8 +112,10 @@ const SHOWN_FINDINGS = 5
 type Quote = (word: string) => string
 
 /**
- * {@link infoOf}, with a full disk, and with what verify finds if that takes but a moment.
- * @param quote quotes the words of `next`. Programs run those commands, so the default does not depend on the user's shell.
+ * Returns the result of {@link infoOf}, and adds full disks and the findings of `verify` if the
+ * logs are small.
+ * @param quote quotes the words of the commands in `next`. Programs run those commands, so the
+ * default does not depend on the user's shell.
  */
 export async function checkedInfoOf(
   source: Source,
@@ -160,7 +181,10 @@ function problemText({ message, file }: Finding, source: Source): string {
   return `${message} (${source.cluster === undefined ? basename(source.shown(file)) : file})`
 }
 
-/** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
+/**
+ * Describes a path without reading whole logs. Throws NotAPartitionError for a path that is none of
+ * Kafka's files or directories.
+ */
 export function infoOf(
   source: Source,
   now = BigInt(Date.now()),
@@ -210,7 +234,7 @@ function withMirror(info: PathInfo, source: Source, only: PartitionPath | undefi
   }
 }
 
-/** The arguments with which another command reads the same. */
+/** Returns the quoted arguments with which another command reads the same source. */
 function wordsOf(source: Source, quote: Quote, { topic, partition }: TopicChoice = source): string {
   const words = [
     ...(source.cluster === undefined
@@ -229,7 +253,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
   const { dir = '', shown = '' } = roots[0] ?? {}
   const { found, error } = node.metadata
   const metaPath = join(dir, META_PROPERTIES_NAME)
-  // What is wrong with it is among the problems.
+  // The error is dropped here, because `metadataFileNotes` reports it among the problems.
   const meta = fs.exists(metaPath) ? attempt([], () => readMetaProperties(fs, metaPath)) : undefined
   const partitions = livePartitions({ roots })
   const readable = partitions.filter(({ denial }) => denial === undefined)
@@ -240,7 +264,7 @@ function nodeInfo(source: Source, now: bigint, quote: Quote): PathInfo {
   const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
   const mode = metadataModeOf(fs, dir, { state: found?.state })
   const isBroker = meta !== undefined
-  // Kafka leaves no marker in a directory that has only the metadata log.
+  // Kafka leaves no marker of a clean shutdown in a directory that has only the metadata log.
   const wasClosed = (cluster ?? source.node()).roots
     .filter(
       (root) =>
@@ -345,7 +369,10 @@ function partitionInfo(partition: PartitionPath, words: string, now: bigint): Pa
   }
 }
 
-/** What of some partitions is only in remote storage, and which of them a broker would soon empty. */
+/**
+ * Returns notes on the offsets of these partitions that are only in remote storage, and on the
+ * partitions that a broker's retention would soon empty.
+ */
 function notesOn(partitions: readonly PartitionPath[], now: bigint): string[] {
   const expired = partitions.filter((each) => isExpired(each, now)).map(({ name }) => name)
   return [
@@ -358,20 +385,26 @@ function isExpired(partition: PartitionPath, now: bigint): boolean {
   const limit = partition.node && expiryTimeOf(partition.node, partition.topic, now)
   if (limit === undefined) return false
   const isOld = (log: Log): boolean => {
-    // The newest segment comes first, because in a log that is in use it decides.
+    // The newest segment is checked first, because in a log that is in use it settles the answer.
     const filled = log.segments.filter(({ size }) => size > 0).reverse()
     return filled.length > 0 && filled.every(({ largestTimestamp }) => largestTimestamp < limit)
   }
   return attempt([], () => inspectLog(partition, isOld)) === true
 }
 
-/** The last segment may have no batch yet, and after a crash a time index full of zeros. */
+/**
+ * Returns the largest timestamp of all segments. The last segment alone does not suffice: it may
+ * have no batch yet, and after a crash a time index full of zeros.
+ */
 function newestTimestamp({ segments }: Log): bigint | null {
   const newest = segments.reduce((max, { largestTimestamp: each }) => (each > max ? each : max), 0n)
   return newest === 0n ? null : newest
 }
 
-/** Commands to try next. `verify` comes first if something looks wrong; no record was read, so it is always there. */
+/**
+ * Adds `verify` to the suggested commands, in first place if something looks wrong. It is suggested
+ * even without problems, because no record was read.
+ */
 function withVerify(
   words: string,
   problems: readonly string[],

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 
-/** Bytes of all `.log` files in a partition directory. */
+/** Returns the total size of the `.log` files in a partition directory. */
 export function logBytesIn(dir: string, fs: FileSystem): number {
   return fs
     .list(dir)

@@ -1,3 +1,8 @@
+/**
+ * Builds the result of the `metadata` command from a cluster's metadata state.
+ * operations/summary/stored-metadata.ts reads that state from files, and
+ * operations/cluster/summary/metadata.ts gets it from a running cluster.
+ */
 import { join } from 'node:path'
 import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { readMetadataLog } from '../../internal-topics/metadata/log.ts'
@@ -17,37 +22,42 @@ import { brokerConfigsOf, type BrokerConfigSummary } from './broker-configs.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
-  /** Null if the root does not say. */
+  /** The cluster id, or null if the files do not have it. */
   readonly clusterId: string | null
-  /** The controller that leads; null if that is not known. */
+  /** The id of the leading controller, or null if it is unknown. */
   readonly leaderId: number | null
-  /** Where the log ends that the state comes from. */
+  /** The end of the log from which the state comes. */
   readonly end: LogEnd
   readonly state: MetadataState
-  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  /** The records that a newer Kafka wrote. The state lacks their unknown parts. */
   readonly newerRecords: NewerRecords
-  /** Absent for a running cluster. */
+  /** The facts that only files provide. Absent for a running cluster. */
   readonly stored?: Pick<MetadataSummary, 'quorum' | 'copies'>
 }
 
-/** One node's metadata log with its snapshots. */
+/** One node's copy of the metadata log, with its snapshots. */
 export interface MetadataCopySummary {
   readonly path: string
-  /** Null outside of a log directory. */
+  /** The node's id, or null if the copy is not in a log directory. */
   readonly nodeId: number | null
   readonly lastEpoch: number
   /** The offset after the last record of the log or the newest snapshot. */
   readonly endOffset: bigint
-  /** Where the newest snapshot ends; null without one. */
+  /** The end offset of the newest snapshot, or null if there is none. */
   readonly snapshotOffset: bigint | null
-  /** Why the copy cannot be read by itself; null if it can. */
+  /** The reason why the copy cannot be read by itself, or null if it can. */
   readonly damage: string | null
-  /** What shows that it has another history than the best copy; null if nothing does. */
+  /**
+   * The evidence that the copy's history differs from the best copy's, or null if there is none.
+   */
   readonly conflict: string | null
 }
 
 export interface ListenerSummary<Unknown = null> {
-  /** Null from --bootstrap-server: a client learns only the address of the listener that it uses. */
+  /**
+   * The listener's name. Null with --bootstrap-server, because a client learns only the address of
+   * the listener that it uses.
+   */
   readonly name: string | Unknown
   readonly host: string
   readonly port: number
@@ -55,15 +65,15 @@ export interface ListenerSummary<Unknown = null> {
 
 export interface BrokerSummary<Unknown = null> {
   readonly id: number
-  /** Fenced brokers serve no clients: they are starting, stopped or cut off. */
+  /** The broker's state. A fenced broker serves no clients: it is starting, stopped or cut off. */
   readonly state: 'active' | 'stopping' | 'fenced'
   readonly rack: string | null
   readonly listeners: readonly ListenerSummary<Unknown>[]
-  /** Of its registration; null from --bootstrap-server. */
+  /** The epoch of the broker's registration. Null with --bootstrap-server. */
   readonly epoch: bigint | Unknown
 }
 
-/** What only the metadata log has is null from --bootstrap-server. */
+/** The fields that only the metadata log has, and that are null with --bootstrap-server. */
 type OfLogAlone = 'directories' | 'leaderRecoveryState' | 'partitionEpoch'
 
 export interface PartitionSummary<Unknown = null> extends Omit<
@@ -72,47 +82,56 @@ export interface PartitionSummary<Unknown = null> extends Omit<
 > {
   readonly topic: string
   readonly partition: number
-  /** Null for none. */
+  /** The leader's id, or null if there is none. */
   readonly leader: number | null
   readonly directories: readonly string[] | Unknown
   readonly leaderRecoveryState: number | Unknown
   readonly partitionEpoch: number | Unknown
 }
 
-/** `Unknown` is `never` for a summary of the metadata log, which has every field. */
+/**
+ * The result of the `metadata` command. `Unknown` is the type of a value that the source cannot
+ * provide: `null` in general, and `never` for the metadata log, which has every field.
+ */
 export interface MetadataSummary<Unknown = null> {
   readonly clusterId: string | null
-  /** The offset after the last metadata record; null like `epoch` if a cluster does not describe its controllers, and -1 for a snapshot whose name lacks it. */
+  /**
+   * The offset after the last metadata record. This and `epoch` are null if a cluster does not
+   * describe its controllers, and -1 for a snapshot whose name lacks them.
+   */
   readonly endOffset: bigint | Unknown
   readonly epoch: number | Unknown
   readonly features: Readonly<Record<string, number>>
   readonly controllers: readonly {
     readonly id: number
-    /** Null if it is not known which one leads. */
+    /** Whether this controller leads, or null if the leader is unknown. */
     readonly isLeader: boolean | null
     readonly listeners: readonly ListenerSummary<Unknown>[]
   }[]
-  /** Absent for a running cluster, like `copies`. */
+  /** The quorum. This and `copies` are absent for a running cluster. */
   readonly quorum?: Quorum
-  /** The best comes first, and all other fields are from it. */
+  /** The copies of the metadata log. The best comes first, and all other fields are from it. */
   readonly copies?: readonly MetadataCopySummary[]
   readonly brokers: readonly BrokerSummary<Unknown>[]
   readonly partitions: readonly PartitionSummary<Unknown>[]
-  /** Only with --acls. */
+  /** The ACL entries, present only with --acls. */
   readonly acls?: readonly AclSummary[]
-  /** Only with --configs. */
+  /** The brokers' dynamic configs, present only with --configs. */
   readonly configs?: readonly BrokerConfigSummary[]
 }
 
-/** What a summary lists beyond the nodes and the users' topics. */
+/** The optional parts that a summary lists besides the nodes and the users' topics. */
 export interface MetadataParts {
-  /** The topics that Kafka keeps for itself. */
+  /** Whether to list Kafka's internal topics. */
   readonly internal: boolean
   readonly acls?: boolean
   readonly configs?: boolean
 }
 
-/** @throws InvalidArgumentError for a root without a metadata log */
+/**
+ * Reads the metadata log of one node.
+ * @throws InvalidArgumentError if its log directories have none
+ */
 export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
   const { fs } = node
   const dir = node.metadataDir ?? roots[0]?.dir ?? ''
@@ -125,7 +144,10 @@ export function metadataOfRoot({ node, roots }: NodePaths): ClusterMetadata {
   return { clusterId: clusterId ?? null, leaderId: null, end, state, newerRecords }
 }
 
-/** Says whose the root is, as far as it says so itself, and who has the metadata. */
+/**
+ * Returns the error for a log directory without a metadata log. It names the directory's broker, if
+ * that is known, and says where the metadata is.
+ */
 function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
   const path = join(dir, META_PROPERTIES_NAME)
   const { version, nodeId = '' } = ifIntact(() => readMetaProperties(fs, path)) ?? {}
@@ -191,7 +213,10 @@ export function summaryOfMetadata(
   }
 }
 
-/** Throws InvalidArgumentError for a topic or a partition that the cluster does not have. */
+/**
+ * Narrows a summary to the selected partitions and their ACLs. Throws InvalidArgumentError for a
+ * topic or a partition that the cluster does not have.
+ */
 export function withChosenPartitions(
   summary: MetadataSummary,
   choice: TopicChoice,

@@ -1,3 +1,7 @@
+/**
+ * The common frame of the commands that sum up segments, `segments` and `stats`. It lists the
+ * segments that the user's paths name, and runs a summary over those of each partition.
+ */
 import { basename } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
 import { findSegments, type SegmentFiles, segmentsIn } from '../../sources/locate/segment-files.ts'
@@ -24,26 +28,26 @@ import { reportAbsences } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 import { readOrOmit } from '../../sources/omission.ts'
 
-/** A result for each partition, of the segments that a source names. */
+/** The results of a summary, one for each partition. */
 export interface SegmentSummaries<R> {
   readonly results: readonly R[]
-  /** A log directory or several paths were named, however many partitions they hold. */
+  /** Whether a log directory or several paths were named, however many partitions they hold. */
   readonly isList: boolean
-  /** What could not be read; the results hold the rest. */
+  /** The errors for what could not be read. The results cover the rest. */
   readonly errors: readonly KafkatsError[]
 }
 
 export interface SizedSegment extends SegmentFiles {
-  /** Of the log, in bytes. */
+  /** The size of the `.log` file, in bytes. */
   readonly size: number
 }
 
-/** The segments that a source names of one partition. */
+/** The segments of one partition that a source names. */
 export interface NamedSegments {
   readonly partition: ListedPartition
-  /** As they were when the command began. */
+  /** The segments as they were when the command began. */
   readonly segments: readonly SizedSegment[]
-  /** False if files were named, and not the directory. */
+  /** Whether the partition's directory was named, and not single files. */
   readonly isWhole: boolean
 }
 
@@ -53,7 +57,10 @@ export interface SegmentsOfSource extends Pick<SegmentSummaries<never>, 'isList'
   readonly errors: KafkatsError[]
 }
 
-/** Index files whose log is gone are not segments. Notes what is left out. */
+/**
+ * Lists the segments that a source names, by partition, and notes what is left out. An index file
+ * whose log is gone is not a segment.
+ */
 export function segmentsOfSource(source: Source, logTargets = source.logTargets): SegmentsOfSource {
   const { fs } = source
   const errors: KafkatsError[] = []
@@ -107,17 +114,18 @@ function bytesOf({ segments }: NamedSegments): number {
   return segments.reduce((sum, { size }) => sum + size, 0)
 }
 
-/** What a summary has made of the segments of one partition. */
+/** The result of summing up the segments of one partition. */
 export interface SegmentsSum<R> {
   readonly result: R
   readonly errors: readonly KafkatsError[]
-  /** Of the segments that are intact. */
+  /** The end offsets of the intact segments, by base offset. */
   readonly ends: SegmentEnds
 }
 
 /**
- * Sums up each partition, and judges the offsets that its segments lack.
- * @param sum is called again if a broker changes the partition meanwhile; it gets `planned` only the first time
+ * Runs `sum` on the segments of each partition, and reports any offsets that are missing from them.
+ * @param sum is called again if a broker changes the partition meanwhile. It gets `planned` only
+ * the first time.
  */
 export async function sumEach<R>(
   source: Source,
@@ -179,7 +187,10 @@ export async function sumEach<R>(
   }
 }
 
-/** The offset after a segment whose walk has ended at `lastOffset`. */
+/**
+ * Returns the end offset, exclusive, of a segment whose last batch ends at `lastOffset`, which is
+ * null if it has none.
+ */
 export function endOf({ baseOffset }: SegmentFiles, lastOffset: bigint | null): bigint {
   return lastOffset === null ? baseOffset : lastOffset + 1n
 }

@@ -1,3 +1,7 @@
+/**
+ * Finds a partition's offsets, and the offset for a timestamp, for the `offsets` command. `groups`
+ * and `report` use it too.
+ */
 import {
   EARLIEST_TIMESTAMP,
   LATEST_TIMESTAMP,
@@ -14,47 +18,54 @@ import { memoized } from '../../base/collections/memoized.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { Source } from '../../sources/locate/source.ts'
 
-/** The record that a time leads to. */
+/** The record that a lookup by timestamp has found. */
 export interface FoundOffset {
-  /** Of the record, in milliseconds; -1 for the start and the end of the log. */
+  /** The record's timestamp in milliseconds, or -1 for the start and the end of the log. */
   readonly timestamp: bigint
   readonly offset: bigint
-  /** -1 if it is not known. */
+  /** The leader epoch, or -1 if it is unknown. */
   readonly leaderEpoch: number
 }
 
 export interface PartitionOffsets {
   readonly logStartOffset: bigint
-  /** The first offset on this disk; only if the offsets before it are in remote storage. */
+  /** The first offset on this disk. Present only if the offsets before it are in remote storage. */
   readonly localLogStartOffset?: bigint
   readonly highWatermark: bigint
   readonly lastStableOffset: bigint
   readonly logEndOffset: bigint
-  /** Only if a time was given; null if no record is that late. */
+  /**
+   * The record for the timestamp, present only if one was given. Null if no record is that late.
+   */
   readonly found?: FoundOffset | null
-  /** In place of `found`: the answer for the time depends on records that are only in remote storage. */
+  /** Set in place of `found` if the answer depends on records that are only in remote storage. */
   readonly needsRemote?: true
 }
 
+/** The special timestamps of ListOffsets, by the names that the user gives. */
 export const NAMED_TIMES = {
   earliest: EARLIEST_TIMESTAMP,
   latest: LATEST_TIMESTAMP,
   max: MAX_TIMESTAMP,
 } as const
 
-/** {@link inspectOffsets}, from a caller that knows more of the logs. */
+/** A replacement for {@link inspectOffsets}, from a caller that knows more about the logs. */
 export type OffsetsLookup = (partition: PartitionPath) => InspectedOffsets
 
 export interface InspectedOffsets extends Inspected<PartitionOffsets> {
-  /** See {@link hasUnreadStart}. */
+  /**
+   * Whether the first batch of the last segment is damaged, so that none of that segment was read.
+   */
   readonly isUnread: boolean
-  /** See `TimeSearch`. */
+  /** The gaps in the offsets that the search for the timestamp has passed. */
   readonly gaps?: TimeSearch['gaps'] | undefined
 }
 
 /**
- * {@link offsetsOf} a partition directory. It opens a `Log` only if the files do not tell them at once.
- * @param options.plainEnd the caller has found all batches below this offset intact and outside of transactions
+ * Returns the offsets of a partition directory. It opens a `Log` only if the fast path of
+ * operations/summary/sound-log.ts cannot answer.
+ * @param options.plainEnd an offset below which the caller has found all batches to be intact and
+ * outside transactions
  */
 export function inspectOffsets(
   partition: PartitionPath,
@@ -77,7 +88,10 @@ export function inspectOffsets(
   return { ...result, damage: result.damage ?? damage, sound }
 }
 
-/** The engine believes indexes and headers, as Kafka does. A search that checks them finds damage, and corrects what a wrong index did. */
+/**
+ * Repeats a lookup by timestamp with a search that checks the indexes and headers, which `Log`
+ * trusts as Kafka does. That finds damage, and corrects the answer of a wrong index.
+ */
 function checkedByLog(
   log: Log,
   result: PartitionOffsets,
@@ -98,7 +112,10 @@ function checkedByLog(
   return { result: { ...result, found: answer }, damage: damage?.error, gaps }
 }
 
-/** {@link inspectOffsets} for the partitions of a source. A renamed file is stable as far as the log that it is joined to. */
+/**
+ * Returns a function that does {@link inspectOffsets} for the partitions of a source. A renamed
+ * file that is read together with others as one log gets the last stable offset of that whole log.
+ */
 export function offsetsInspector(
   source: Source,
   timestamp: bigint | undefined,
@@ -122,7 +139,10 @@ export function offsetsInspector(
   }
 }
 
-/** The offsets of a log, and the one for a time: milliseconds, or one of {@link NAMED_TIMES}. */
+/**
+ * Returns the offsets of a log, and looks up `timestamp` if it is given: milliseconds, or one of
+ * {@link NAMED_TIMES}.
+ */
 export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
   const { logStartOffset, highWatermark, lastStableOffset, logEndOffset } = log
   const localLogStartOffset = log.segments[0]?.baseOffset ?? logStartOffset
@@ -144,7 +164,10 @@ export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
   return { ...offsets, found: { ...found, leaderEpoch: found.leaderEpoch ?? -1 } }
 }
 
-/** Whether a log seems to end where its last segment begins, although that holds more than zeros: its first batch is damaged. */
+/**
+ * Returns whether a log seems to end where its last segment begins, although that segment holds
+ * more than zeros. Its first batch is then damaged.
+ */
 function hasUnreadStart({ segments, logEndOffset }: Log): boolean {
   const last = segments.at(-1)
   return last !== undefined && last.size > 0 && logEndOffset <= last.baseOffset

@@ -1,18 +1,21 @@
-/** Words what the sums of `replica-sizes.ts` lack. */
+/**
+ * Words the notes on the replicas that are missing from the sizes by topic and by broker
+ * (operations/summary/replica-sizes.ts), which the `topics` command prints.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import { partitionFolderName, type TopicPartition } from '../../storage/index.ts'
 
-/** Why all or a part of a broker was not measured. */
+/** The reason why a broker, or a part of it, was not measured. */
 export interface Obstacle {
-  /** Such as `the log directory /data/2`; absent for the whole broker. */
+  /** The part, such as `the log directory /data/2`. Absent for the whole broker. */
   readonly part?: string
-  /** Follows the name of the broker in a sentence. */
+  /** The reason, worded to follow the broker's name in a sentence. */
   readonly reason: string
-  /** Takes the place of `reason` if that has another form for several brokers. */
+  /** The wording of `reason` for several brokers, if it differs. */
   readonly pluralReason?: string
-  /** Set if something has failed. */
+  /** The error, if the reason is a failure. */
   readonly cause?: KafkatsError
 }
 
@@ -22,7 +25,7 @@ export interface Omission {
   readonly cause: KafkatsError | undefined
 }
 
-/** An assigned replica that its broker does not show. */
+/** An assigned replica that its broker does not report. */
 export interface Unmeasured extends TopicPartition {
   readonly broker: number
 }
@@ -32,7 +35,7 @@ export interface ObstructedBroker {
   readonly obstacles: readonly Obstacle[]
 }
 
-/** What the replicated bytes of topics lack on some brokers. */
+/** Returns the notes on the replicas that the replicated bytes of topics lack. */
 export function topicNotes(
   brokers: readonly ObstructedBroker[],
   unmeasured: readonly Unmeasured[],
@@ -40,7 +43,10 @@ export function topicNotes(
   return omissionsOf(brokers, unmeasured).map(({ text }) => `the replicated bytes lack ${text}`)
 }
 
-/** What the rows of the `short` brokers lack, and why the obstacles of the `others` do no harm. */
+/**
+ * Returns the notes on what the rows of the `incomplete` brokers lack, and on why the obstacles of
+ * the `others` do not affect the result.
+ */
 export function brokerOmissions(
   { short, others }: Readonly<Record<'short' | 'others', readonly ObstructedBroker[]>>,
   unmeasured: readonly Unmeasured[],
@@ -57,7 +63,10 @@ export function brokerOmissions(
   ]
 }
 
-/** Each text begins with what was not measured. Brokers with the same obstacle share one. */
+/**
+ * Returns one text for each obstacle, which begins with what was not measured. Brokers with the
+ * same obstacle share a text.
+ */
 function omissionsOf(
   brokers: readonly ObstructedBroker[],
   unmeasured: readonly Unmeasured[],

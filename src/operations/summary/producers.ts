@@ -1,6 +1,9 @@
 import type { Log } from '../../storage/index.ts'
 
-/** What a log knows of one producer, as its snapshots have it: -1 for what is absent. */
+/**
+ * A row of the `producers` command: the state of one producer in a log, as a producer snapshot
+ * holds it. An absent value is -1.
+ */
 export interface ProducerRow {
   readonly producerId: bigint
   readonly producerEpoch: number
@@ -11,7 +14,10 @@ export interface ProducerRow {
   readonly currentTxnFirstOffset: bigint
 }
 
-/** The producers of a log at its end, by producer id; those included that a broker would have forgotten for their age. */
+/**
+ * Returns the producers at the end of a log, sorted by id. It includes those that a broker would
+ * have expired for their age.
+ */
 export function producersOf(log: Log): readonly ProducerRow[] {
   return Array.from(log.producerState.producers(), (entry) => ({
     producerId: entry.producerId,

@@ -2,11 +2,12 @@ import type { Batch } from '../../records/batch.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { LogWalk } from '../../storage/index.ts'
 
+/** The earliest and the latest of the timestamps that were added, or null before the first. */
 export class TimeSpan {
   first: bigint | null = null
   last: bigint | null = null
 
-  /** A negative time is none. */
+  /** Adds a timestamp. A negative one means that there is none, and is ignored. */
   add(timestamp: bigint): void {
     if (timestamp < 0n) return
     if (this.first === null || timestamp < this.first) this.first = timestamp
@@ -14,27 +15,31 @@ export class TimeSpan {
   }
 }
 
-/** Counts the records of one partition by the headers of its batches, whether they come from a directory or from a broker. */
+/**
+ * Counts the records of one partition from the headers of its batches, whether they come from a
+ * directory or from a broker. Control records and records below the start offset do not count.
+ */
 export class RecordCount {
   records = 0
   readonly #span: TimeSpan
   readonly #startOffset: bigint
 
-  /** @param span takes the first and the largest time of each batch */
+  /** @param span receives the first and the largest timestamp of each batch */
   constructor(startOffset: bigint, span: TimeSpan) {
     this.#startOffset = startOffset
     this.#span = span
   }
 
   /**
-   * @param reader gives all bytes of a batch that has only its header
-   * @returns how many of its records count
+   * Counts the next batch.
+   * @param reader reads the rest of a batch of which only the header is loaded
+   * @returns the number of its records that count
    */
   add(batch: Batch, reader?: Pick<LogWalk, 'whole'>): number {
     const start = this.#startOffset
     if (batch.isControl || batch.lastOffset < start) return 0
     let { count } = batch
-    // A log start within a batch leaves out some of its records.
+    // The records are decoded if the header has no count, or if the log starts inside the batch.
     if (count === undefined || batch.baseOffset < start) {
       count = 0
       for (const { offset } of (reader?.whole(batch) ?? batch).records())
@@ -49,10 +54,10 @@ export class RecordCount {
 }
 
 /**
- * The time of the first record.
+ * Returns the timestamp of a batch's first record.
  *
- * @param batch whole
- * @param startOffset records before it do not count
+ * @param batch a batch with its records loaded
+ * @param startOffset records below this offset are ignored
  */
 export function firstTimestampOf(batch: Batch, startOffset = 0n): bigint {
   if (hasFirstTimestamp(batch) && batch.baseOffset >= startOffset) return batch.baseTimestamp
@@ -62,6 +67,7 @@ export function firstTimestampOf(batch: Batch, startOffset = 0n): bigint {
   return batch.maxTimestamp
 }
 
+/** Returns whether a batch's `baseTimestamp` is the timestamp of its first record. */
 function hasFirstTimestamp(batch: Batch): batch is RecordBatch {
   return (
     batch instanceof RecordBatch && !batch.hasDeleteHorizon && batch.timestampType === 'CreateTime'

@@ -1,5 +1,6 @@
 /**
- * Sums the sizes of replicas by topic and by broker, for a running cluster and for log directories.
+ * Sums the sizes of replicas by topic and by broker for the `topics` command, both for a running
+ * cluster and for log directories.
  *
  * A size is the one that DescribeLogDirs reports: the bytes of the batches in the local segments. A
  * future replica counts, because it takes space while it moves between two disks. Indexes, remote
@@ -16,11 +17,11 @@ import {
   type Unmeasured,
 } from './omissions.ts'
 
-/** What a topic takes with all its replicas. */
+/** The size of a topic with all its replicas. */
 export interface ReplicatedSize {
   /**
-   * The bytes of the local segments of all replicas, also of those that move between disks; null if
-   * that is unknown.
+   * The bytes of the local segments of all replicas, including those that move between disks. Null
+   * if that is unknown.
    */
   readonly replicatedBytes: number | null
   /** False if `replicatedBytes` is null, or may lack a replica. */
@@ -29,37 +30,46 @@ export interface ReplicatedSize {
   readonly unmeasuredBrokers: readonly number[]
 }
 
-/** What a broker holds of all topics, including Kafka's own, or of the chosen topic. */
+/**
+ * The replicas that a broker holds: of all topics, including Kafka's internal ones, or of the
+ * selected topic.
+ */
 export interface BrokerSummary {
-  /** The node id; null for a directory that names none, or is a mirror's. */
+  /** The node id, or null for a directory that names none or belongs to a mirror. */
   readonly broker: number | null
   /**
-   * Those that it holds or that are assigned to it. A replica that moves between its disks counts
-   * once.
+   * The number of replicas that the broker holds or that are assigned to it. A replica that moves
+   * between its disks counts once.
    */
   readonly replicas: number
-  /** How many of `replicas` are not in `bytes`. */
+  /** The number of `replicas` that are not included in `bytes`. */
   readonly unmeasuredReplicas: number
-  /** The partitions that it leads, or led at the end of the metadata log; null without that log. */
+  /**
+   * The number of partitions that the broker leads, or led at the end of the metadata log. Null
+   * without that log.
+   */
   readonly leaders: number | null
-  /** The sum of `logDirs`; null if none of them was measured. */
+  /** The sum of the bytes of `logDirs`, or null if none of them was measured. */
   readonly bytes: number | null
   /** False if `bytes` is null, or may lack a replica or a log directory. */
   readonly isComplete: boolean
-  /** Those that the broker has reported, or that were named. */
+  /** The log directories that the broker has reported, or that were named. */
   readonly logDirs: readonly LogDirSummary[]
 }
 
 export interface LogDirSummary extends DiskSpace {
   readonly path: string
   /**
-   * Kafka's name of the error if the broker cannot describe it, such as KAFKA_STORAGE_ERROR for an
-   * offline one.
+   * Kafka's name of the error if the broker cannot describe the directory, such as
+   * KAFKA_STORAGE_ERROR for an offline one.
    */
   readonly error: string | null
-  /** Without future replicas; null after an error. */
+  /** The number of replicas, without future ones. Null after an error. */
   readonly replicas: number | null
-  /** Of the local segments of its replicas, including future ones; null after an error. */
+  /**
+   * The bytes of the replicas' local segments, including those of future replicas. Null after an
+   * error.
+   */
   readonly bytes: number | null
   /**
    * The part of `bytes` in future replicas, which are moving here from another log directory of the
@@ -70,11 +80,11 @@ export interface LogDirSummary extends DiskSpace {
 
 interface DiskSpace {
   /**
-   * The size of its file system, which other log directories may share; null unless a running
-   * broker reports it.
+   * The size of the directory's file system, which other log directories may share. Null unless a
+   * running broker reports it.
    */
   readonly totalBytes: bigint | null
-  /** The free space of that file system; null like `totalBytes`. */
+  /** The free space of that file system. Null like `totalBytes`. */
   readonly usableBytes: bigint | null
 }
 
@@ -93,19 +103,19 @@ export interface SizedBroker extends ObstructedBroker {
 
 export interface Assignment extends TopicPartition {
   readonly replicas: readonly number[]
-  /** -1 for none. */
+  /** The leader's id, or -1 if there is none. */
   readonly leader: number
 }
 
-/** The chosen partitions on each broker. */
+/** The measured replicas of the selected partitions, on each broker. */
 export interface ReplicaSizes {
-  /** Among them are all that an assignment names. */
+  /** The brokers, including all that an assignment names. */
   readonly brokers: readonly SizedBroker[]
-  /** Undefined if no metadata says where replicas belong. */
+  /** The assignments of the partitions, or undefined if there is no metadata. */
   readonly assignments: readonly Assignment[] | undefined
 }
 
-/** The size of each topic, and sentences on the replicas that were not measured. */
+/** Returns a lookup of each topic's size, and sentences on the replicas that were not measured. */
 export function sumByTopic(sizes: ReplicaSizes): {
   readonly sizeOf: (topic: string) => ReplicatedSize
   readonly notes: readonly string[]
@@ -131,9 +141,9 @@ export function sumByTopic(sizes: ReplicaSizes): {
 }
 
 /**
- * A row for each broker, and what the rows lack.
- * @param isAll false if a topic is chosen; a broker then lacks nothing if its replicas were
- * measured
+ * Returns a row for each broker, and notes on what the rows lack.
+ * @param isAllTopics false if a topic is selected. A broker then lacks nothing if its replicas of
+ * that topic were measured.
  */
 export function sumByBroker(
   sizes: ReplicaSizes,
@@ -166,7 +176,7 @@ export function sumByBroker(
   return { brokers, omissions: brokerOmissions({ short, others }, unmeasured) }
 }
 
-/** The assigned replicas that their brokers do not show. */
+/** Returns the assigned replicas that their brokers do not report. */
 function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unmeasured[] {
   const held = new Map(
     brokers.map((each) => [each.id, new Set(replicasOn(each).filter(isCurrent).map(nameOf))]),
@@ -181,7 +191,8 @@ function unmeasuredIn({ brokers, assignments = [] }: ReplicaSizes): readonly Unm
 }
 
 /**
- * A partition lacks nothing if directories without a node id hold as many replicas as are missing.
+ * Drops the unmeasured replicas of a partition if directories without a node id hold at least as
+ * many replicas of it, because those are taken to be the missing ones.
  */
 function withoutAnonymous(
   unmeasured: readonly Unmeasured[],

@@ -1,17 +1,21 @@
+/**
+ * Names the partitions in the rows of a command's result, so that replicas with the same name can
+ * be told apart.
+ */
 import { basename, resolve, sep } from 'node:path'
 import type { Source } from '../../sources/locate/source.ts'
 import type { PartitionError } from '../../sources/error-json.ts'
 
-/** What a result of one partition is called in a list. */
+/** The name of one partition's row in a list of results. */
 export interface RowName {
   readonly partition: string
-  /** The partition directory; only in a list in which names repeat. */
+  /** The partition directory. Present only in a list in which names repeat. */
   readonly directory?: string
 }
 
 export interface RowError extends RowName, PartitionError {}
 
-/** Names the partition directories of a list. */
+/** Returns a function that gives the row name of each of these partition directories. */
 export function rowNamer(source: Source, dirs: readonly string[]): (dir: string) => RowName {
   const paths = [...new Set(dirs.map((dir) => resolve(dir)))]
   const repeats = new Set(paths.map((path) => basename(path))).size < paths.length
@@ -21,7 +25,10 @@ export function rowNamer(source: Source, dirs: readonly string[]): (dir: string)
   })
 }
 
-/** For text, rows with a directory are called by it, without the start that all have in common: `broker1/orders-0`. */
+/**
+ * Prepares rows for text output. A row with a directory is named by it, without the leading path
+ * that all share, as in `broker1/orders-0`.
+ */
 export function labelled<T extends RowName>(rows: readonly T[]): T[] {
   const paths = rows.map(({ directory, partition }) => (directory ?? partition).split(sep))
   const [first = []] = paths

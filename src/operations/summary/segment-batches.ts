@@ -5,12 +5,15 @@ import { isLastSegment, walkSegment } from '../../sources/scan/segment-walk.ts'
 import { type FileSystem, type LogWalkOptions, ZerosError } from '../../storage/index.ts'
 
 interface WalkedSegment {
-  /** In bytes, without the zeros that end a log. */
+  /** The segment's size in bytes, without the preallocated zeros at its end. */
   readonly size: number
   readonly damage: KafkatsError | undefined
 }
 
-/** {@link walkSegment} of the file at a path. */
+/**
+ * Opens the segment at a path, and visits its batches up to the first damage, with
+ * {@link walkSegment}. Yields its progress in bytes.
+ */
 export function* walkSegmentAt(
   fs: FileSystem,
   path: string,

@@ -18,7 +18,10 @@ export interface PartitionSegments extends RowName {
   readonly segments: readonly SegmentStats[]
 }
 
-/** A row for each segment, from the headers of its batches. */
+/**
+ * The work of the `segments` command: returns a row for each segment, from the headers of its
+ * batches.
+ */
 export async function listSegments(
   source: Source,
   options: OperationOptions,
@@ -53,7 +56,7 @@ function* rowsOf(
       if (error !== undefined) errors.push(error)
       else ends.set(segment.baseOffset, endOf(segment, stats.lastOffset))
     } catch (error) {
-      // One segment that cannot be read costs its own row.
+      // A segment that cannot be read loses only its own row.
       if (!(error instanceof KafkatsError)) throw error
       errors.push(error)
     }

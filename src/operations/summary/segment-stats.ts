@@ -1,3 +1,7 @@
+/**
+ * Sums up one segment from its batch headers, for the commands `segments`, `info` and `report`. The
+ * `stats` command, which decodes every record, has sums of its own.
+ */
 import { basename } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import type { KafkatsError } from '../../base/errors.ts'
@@ -22,32 +26,38 @@ import { walkSegmentAt } from './segment-batches.ts'
 import { IndexEntries } from '../verify/entry-reader.ts'
 import { firstTimestampOf } from './record-count.ts'
 
-/** How much compressed data of a segment and codec is decompressed for the ratio. */
+/**
+ * The maximum number of compressed bytes, for each segment and codec, that are decompressed to
+ * estimate the ratio.
+ */
 const MAX_SAMPLED_BYTES = 32 * 1024 * 1024
 
 /** The batches of one codec in a segment. */
 export interface CodecStats {
   readonly batches: number
-  /** Without the batches' headers, as they are on disk. */
+  /** The bytes as they are on disk, without the batches' headers. */
   readonly bytes: number
-  /** Uncompressed by compressed size, of the first 32 MiB; null if nothing could be decompressed. */
+  /**
+   * The uncompressed size divided by the compressed size, for the first 32 MiB. Null if nothing
+   * could be decompressed.
+   */
   readonly ratio: number | null
 }
 
 /** One segment, as `segments --json` prints it. */
 export interface SegmentStats {
   readonly baseOffset: bigint
-  /** Null in a segment without batches, like the timestamps. */
+  /** The last offset. This and the timestamps are null in a segment without batches. */
   readonly lastOffset: bigint | null
-  /** Name of the log file. */
+  /** The name of the `.log` file. */
   readonly file: string
-  /** Of the log in bytes, without preallocated space. */
+  /** The size of the `.log` file in bytes, without preallocated space. */
   readonly size: number
   readonly batches: number
   readonly records: number
-  /** Of the first record. */
+  /** The timestamp of the first record. */
   readonly firstTimestamp: bigint | null
-  /** The largest. */
+  /** The largest timestamp. */
   readonly lastTimestamp: bigint | null
   readonly compression: Readonly<Partial<Record<CompressionType, CodecStats>>>
   readonly indexEntries: number
@@ -55,7 +65,7 @@ export interface SegmentStats {
   readonly txnIndexEntries: number
 }
 
-/** The result of a walk over one segment, and what ended it early. */
+/** The result of a walk over one segment, with the damage that ended it early. */
 export interface SegmentWalk {
   readonly stats: SegmentStats
   readonly error: KafkatsError | undefined
@@ -68,10 +78,15 @@ interface CodecSums {
   uncompressed: number
 }
 
-/** It is called with each batch, which is valid until it returns, and with the number of its records. */
+/**
+ * Receives each batch, which is valid only until the call returns, and the number of its records.
+ */
 export type OnCountedBatch = (batch: Batch, records: number) => void
 
-/** Walks the headers of a segment's batches; yields the bytes done. What is damaged ends it, and is returned as `error`. */
+/**
+ * Sums up a segment from the headers of its batches, and yields the number of bytes read so far.
+ * Damage ends the walk, and is returned as `error`.
+ */
 export function* segmentStats(
   fileSystem: FileSystem,
   files: SegmentFiles,
@@ -103,7 +118,8 @@ export class SegmentSums {
   add(batch: Batch, reader: Pick<LogWalk, 'whole'>): void {
     const { lastOffset, maxTimestamp } = batch
     this.#batches++
-    // Of compressed messages of magic 0 and 1 only the offsets show how many there are.
+    // A compressed message of magic 0 or 1 has no count, so the offsets must show how many records
+    // it has.
     const count = batch.count ?? Number(lastOffset - (this.#lastOffset ?? this.#baseOffset - 1n))
     if (!batch.isControl) this.#records += count
     this.#onBatch?.(batch, count)
@@ -177,7 +193,10 @@ function codecStats(
   return stats
 }
 
-/** Entries of an index, without the space that a running writer has preallocated; 0 if there is none. */
+/**
+ * Counts the entries of an index, without the space that a running writer has preallocated. Returns
+ * 0 if the file is missing.
+ */
 function countEntries(fileSystem: FileSystem, path: string, entryBytes: number): number {
   if (!fileSystem.exists(path)) return 0
   return closeAfter(fileSystem.open(path, 'read'), (file) => {
@@ -187,7 +206,10 @@ function countEntries(fileSystem: FileSystem, path: string, entryBytes: number):
   })
 }
 
-/** What of a batch is not records: of a message of magic 0 or 1, which is its own record, the head. */
+/**
+ * Returns the size of a batch's header. A message of magic 0 or 1 is its own record, so only the
+ * fields before its key count.
+ */
 function headerBytes(batch: Batch): number {
   if (batch.magic >= 2) return RECORD_BATCH_OVERHEAD
   return batch.magic === 0 ? LEGACY_HEADER_V0_BYTES : LEGACY_HEADER_V1_BYTES

@@ -1,3 +1,7 @@
+/**
+ * Finds the partition directories that `stats --by topic` does not count, so that it can name them
+ * in a note.
+ */
 import { bestEffort } from '../../base/machine-failure.ts'
 import { usedBytesOf } from '../../sources/locate/used-sizes.ts'
 import { isChosen, type Source } from '../../sources/locate/source.ts'
@@ -7,11 +11,14 @@ import { parsePartitionFolder } from '../../storage/index.ts'
 export interface SetAsideLog {
   readonly path: string
   readonly suffix: '-stray' | '-future' | '-delete'
-  /** Of its `.log` files. */
+  /** The size of its `.log` files. */
   readonly bytes: number
 }
 
-/** What the named log directories hold of the chosen topics beside their partitions, the largest first. */
+/**
+ * Returns the stray, future and deleted directories of the selected topics in the named log
+ * directories, the largest first.
+ */
 export function setAsideLogs(source: Source): SetAsideLog[] {
   return source.named
     .flatMap((found) => (found.kind === 'data-root' ? found.partitions : []))

@@ -1,3 +1,7 @@
+/**
+ * A fast path for summaries of thousands of partitions. It reads the offsets of an ordinary log
+ * without the cost of opening a `Log`.
+ */
 import { highest, lowest } from '../../base/collections/highest.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
@@ -13,16 +17,21 @@ import {
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 
-/** A log that is all on this disk, and whose last batches are whole and agree with its offset index. */
+/**
+ * A sound log: all of it is on this disk, and its last batches are whole and agree with its offset
+ * index.
+ */
 export interface SoundLog extends SoundEnd {
-  /** It shares the listing of the directory. */
+  /** The finder of the log's missing offsets, which reuses the listing of the directory. */
   readonly missing: MissingOffsets
   readonly segments: readonly LogSegment[]
   readonly logStartOffset: bigint
   readonly highWatermark: bigint
   /**
-   * Whether the log is empty, or its newest snapshot shows that no transaction is open.
-   * @param plainEnd see `inspectOffsets`; without it only a snapshot at the log end counts
+   * Returns whether the log is empty, or its newest producer snapshot shows that no transaction is
+   * open.
+   * @param plainEnd an offset below which the caller has found no transactional batch. Without it,
+   * only a snapshot at the log end counts.
    */
   isStable(plainEnd?: bigint): boolean
   close(): void
@@ -30,13 +39,17 @@ export interface SoundLog extends SoundEnd {
 
 interface SoundEnd {
   readonly logEndOffset: bigint
-  /** The last offset of a batch near the end that has records outside of any transaction. */
+  /**
+   * The last offset of a batch near the end that has non-transactional records, or undefined if
+   * none was seen.
+   */
   readonly lastPlainOffset: bigint | undefined
 }
 
 /**
- * What `openToInspect` would find, without the cost of a `Log`, for summaries of thousands of partitions. It judges nothing: for
- * a log that is unusual in any way it returns undefined, and the caller asks the engine. Close it.
+ * Returns the segments and offsets that `openToInspect` would find. It makes no judgement about
+ * damage: for a log that is unusual in any way it returns undefined, and the caller must open a
+ * `Log`. The caller closes the result.
  */
 export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   const { fs, dir, node, keptStartOffset } = partition
@@ -92,7 +105,10 @@ export function openSoundLog(partition: PartitionPath): SoundLog | undefined {
   }
 }
 
-/** Undefined unless batches without a gap lead past the last index entry to the end of the file. */
+/**
+ * Returns the end of the last segment, or undefined unless batches without a gap lead past the last
+ * index entry to the end of the file.
+ */
 function soundEndOf(segment: LogSegment): SoundEnd | undefined {
   const { baseOffset, size, offsetIndex } = segment
   let lastPlainOffset: bigint | undefined

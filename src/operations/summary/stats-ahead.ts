@@ -1,3 +1,7 @@
+/**
+ * Lets worker threads sum up segments ahead of the `stats` command, which merges their sums in the
+ * order of the segments. A "log" is one `.log` file here.
+ */
 import assert from 'node:assert/strict'
 import { type Task, type TaskList, WorkAhead } from '../../base/platform/work-ahead.ts'
 import { resultOf } from '../../sources/operation.ts'
@@ -5,19 +9,19 @@ import { unlisted } from '../../sources/scan/partition-listing.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { segmentSums, type StatsState, StatsSums } from './stats.ts'
 
-/** About the memory that the sums of a log take for each key, and apart from their keys. */
+/** The approximate memory of a log's sums: for each key, and for everything else. */
 const [KEY_BYTES, SUMS_BYTES] = [40, 8000]
-/** The sums that wait for the command may hold about a million keys. */
+/** The memory limit for sums that the command has not taken yet, which is about a million keys. */
 const MAX_WAITING_BYTES = 1_000_000 * KEY_BYTES
 
-/** What a worker needs to sum up logs. */
+/** The input that a worker needs to sum up logs. */
 export interface StatsJob {
-  /** In the order in which the command needs them. */
+  /** The paths of the `.log` files, in the order in which the command needs them. */
   readonly logs: readonly string[]
   readonly countsKeys: boolean
 }
 
-/** Workers that sum up single logs ahead of the command. The owner awaits {@link close}. */
+/** The workers that sum up single logs ahead of the command. The owner must await {@link close}. */
 export class SumsAhead extends WorkAhead {
   readonly tasks: TaskList<StatsState>
   readonly #indexes: ReadonlyMap<string, number>
@@ -26,7 +30,8 @@ export class SumsAhead extends WorkAhead {
     super('stats')
     const count = job.logs.length
     const workerCount = Math.min(threads, count)
-    // With small logs the command's thread is the slowest, and results would only pile up for it.
+    // With small logs the command's thread is the slowest, so the number of results that pile up
+    // for it is limited too.
     const limits = { waitingBytes: MAX_WAITING_BYTES, unreceivedCount: workerCount }
     this.start(workerCount)
     this.tasks = this.submit(job, count, limits)
@@ -34,15 +39,22 @@ export class SumsAhead extends WorkAhead {
     this.#indexes = new Map(job.logs.map((log, index) => [log, index]))
   }
 
-  /** Yields while a worker has the log. Returns undefined if the command has to read it itself. */
+  /**
+   * Returns a worker's sums of a log, and yields while the worker is still busy with it. Returns
+   * undefined if the command must read the log itself.
+   */
   *sumsOf(fs: FileSystem, log: string): Generator<number, StatsState | undefined, void> {
     const state = yield* this.tasks.waitFor(this.#indexes.get(log))
-    // A worker opens the log by its name, which may be that of another file by now.
+    // A worker opens the log by its name, so its sums count only if that name still leads to the
+    // file that the command has listed.
     return fs.stat(log)?.inode === unlisted(fs).stat(log)?.inode ? state : undefined
   }
 }
 
-/** The task of a worker. It leaves a damaged log to the command, which reports the damage. */
+/**
+ * Returns the task that a worker runs for each log. It leaves a damaged log to the command, which
+ * reports the damage.
+ */
 export function logSummer({ logs, countsKeys }: StatsJob): Task<StatsState> {
   return (index, onProgress) => {
     const log = logs[index]

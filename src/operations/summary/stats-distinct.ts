@@ -1,33 +1,36 @@
-/** Up to this many different values are counted exactly. */
+/** The number of distinct values up to which the count is exact. */
 const MAX_EXACT = 50_000
 const REGISTER_BITS = 14
 const REGISTERS = 1 << REGISTER_BITS
-/** Bias correction of HyperLogLog for this many registers. */
+/** HyperLogLog's bias correction for this number of registers. */
 const ALPHA = 0.7213 / (1 + 1.079 / REGISTERS)
 
-/** A count of different values. */
+/** A count of distinct values. */
 export interface DistinctCount {
   readonly count: number
-  /** True: an estimate, with a standard error of 0.8 %. */
+  /** Whether the count is an estimate, with a standard error of 0.8 %. */
   readonly approximate: boolean
 }
 
-/** What a counter holds, for another thread's to take in. */
+/** A counter's contents as plain data, which another thread's counter can merge. */
 export type DistinctState =
   | { readonly kind: 'exact'; readonly hashes: ReadonlySet<number> }
   | { readonly kind: 'sketch'; readonly registers: Uint8Array }
 
 /**
- * Counts different byte strings by their hashes of 53 bits: exactly up to 50,000, then by HyperLogLog in 16 KiB, whatever
- * their number. Flajolet, Fusy, Gandouet, Meunier: HyperLogLog, 2007.
+ * Counts distinct byte strings, such as the keys for `stats`, by their 53-bit hashes. It counts
+ * exactly up to 50,000, and then with HyperLogLog in 16 KiB, whatever their number.
+ *
+ * Flajolet, Fusy, Gandouet, Meunier: HyperLogLog, 2007.
  */
 export class DistinctCounter {
   #hashes: Set<number> | undefined = new Set()
   #registers: Uint8Array | undefined
 
-  /** Takes in the bytes from `start` up to `end`, and returns their hash. */
+  /** Adds the bytes from `start` up to `end`, and returns their hash. */
   add(bytes: Uint8Array, start = 0, end = bytes.length): number {
-    // Two multiplicative lanes of 32 bits, each with an avalanche at its end, as in cyrb53.
+    // The hash has two multiplicative lanes of 32 bits, each with an avalanche at its end, as in
+    // cyrb53.
     let a = 0xdeadbeef
     let b = 0x41c6ce57
     for (let i = start; i < end; i++) {
@@ -85,7 +88,10 @@ export class DistinctCounter {
     if ((this.#hashes?.size ?? 0) > MAX_EXACT) this.#sketch()
   }
 
-  /** From here on the sketch counts. */
+  /**
+   * Switches from exact counting to HyperLogLog, unless that has happened, and returns the
+   * registers.
+   */
   #sketch(): Uint8Array {
     if (this.#registers !== undefined) return this.#registers
     const registers = new Uint8Array(REGISTERS)
@@ -95,7 +101,10 @@ export class DistinctCounter {
   }
 }
 
-/** The lower bits of a hash name a register, which keeps the longest run of zeros of the others, and one. */
+/**
+ * Adds a hash to the registers. Its low 14 bits choose a register, which keeps the highest rank:
+ * the number of leading zeros in the other 39 bits, plus one.
+ */
 function raise(registers: Uint8Array, hash: number): void {
   const index = hash % REGISTERS
   const rest = Math.floor(hash / REGISTERS)

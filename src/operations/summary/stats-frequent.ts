@@ -1,41 +1,52 @@
 import { encodeBytes } from '../../sources/read/record-json.ts'
 
-/** Up to this many different keys are counted exactly. */
+/** The number of distinct keys up to which the counts are exact. */
 const MAX_COUNTED = 2000
-/** The rest of a longer key is not kept. */
+/** The number of bytes that are kept of a longer key. */
 const MAX_KEY_BYTES = 64
 const SHOWN = 10
 
 /** A key that many records have. */
 export interface FrequentKey {
-  /** Text, or `{"base64":"…"}` for other bytes; at most the first 64 bytes. */
+  /** The key as text, or as `{"base64":"…"}` for other bytes. It has at most the first 64 bytes. */
   readonly key: string | { readonly base64: string }
-  /** At least so many, and exactly so many while there are at most 2,000 different keys. */
+  /**
+   * A lower bound on the number of records with this key. It is exact while there are at most 2,000
+   * distinct keys.
+   */
   readonly records: number
 }
 
 interface Counted {
   count: number
-  /** Its bytes in Latin-1. A buffer takes several times the memory, and is slow to pass between threads. */
+  /**
+   * The key's bytes as a Latin-1 string. A buffer takes several times the memory, and is slow to
+   * pass between threads.
+   */
   readonly key: string
 }
 
-/** What a counter holds, for another thread's to take in. */
+/** A counter's contents as plain data, which another thread's counter can merge. */
 export interface FrequentKeyCounts {
   readonly counted: ReadonlyMap<number, Counted>
   readonly missed: number
 }
 
 /**
- * Finds the keys that most records have, in bounded memory: if there are too many, all counts are lowered alike and those
- * without a rest are dropped. Misra, Gries: Finding repeated elements, 1982.
+ * Finds the most frequent keys for `stats`, in bounded memory. When there are too many keys, all
+ * counts are lowered by the same amount, and those that reach zero are dropped.
+ *
+ * Misra, Gries: Finding repeated elements, 1982.
  */
 export class FrequentKeys {
   readonly #counted = new Map<number, Counted>()
-  /** No count is lower than the real one by more than this. */
+  /** The largest amount by which a count can be below the true one. */
   #missed = 0
 
-  /** @param hash of the bytes from `start` up to `end` */
+  /**
+   * Counts one key, which is the bytes from `start` up to `end`.
+   * @param hash the key's hash, which identifies it
+   */
   add(hash: number, bytes: Buffer, start = 0, end = bytes.length): void {
     const known = this.#counted.get(hash)
     if (known !== undefined) {
@@ -71,7 +82,10 @@ export class FrequentKeys {
     return { counted: this.#counted, missed: this.#missed }
   }
 
-  /** The most frequent first, without those that may be no more frequent than others. */
+  /**
+   * Returns the most frequent keys first. It omits keys that occur once, and those whose count is
+   * within the possible error.
+   */
   result(): readonly FrequentKey[] {
     return [...this.#counted.values()]
       .filter(({ count }) => count > Math.max(1, this.#missed))

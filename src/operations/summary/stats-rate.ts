@@ -1,16 +1,24 @@
-/** How many records there are over time, in periods of the same length. */
+/**
+ * Counts records over time for the histograms of `stats` and `report`. The periods get longer as
+ * the timestamps spread, so the memory is bounded.
+ */
+
+/** The number of records over time, in periods of equal length. */
 export interface RateStats {
   readonly periodMs: number
-  /** When the first period begins, in milliseconds. */
+  /** The start of the first period, in milliseconds. */
   readonly firstTimestamp: bigint
-  /** Records of each period, without a gap. */
+  /** The number of records in each period, without gaps. */
   readonly records: readonly number[]
 }
 
-/** Counts records in at most {@link MAX_PERIODS} periods, which grow with the time they cover; plain data, for threads. */
+/**
+ * The running counts of records in at most {@link MAX_PERIODS} periods. They are plain data, so
+ * that threads can pass them.
+ */
 export interface RateSums {
   periodMs: number
-  /** By the number of the period since 1970. */
+  /** The counts, by the period's number since 1970. */
   records: Map<number, number>
 }
 
@@ -18,7 +26,7 @@ const MAX_PERIODS = 60
 const SECOND = 1000
 const HOUR = 3600 * SECOND
 const DAY = 24 * HOUR
-/** Each divides the next. */
+/** The lengths of periods in milliseconds. Each divides the next, so periods merge exactly. */
 const PERIODS = [
   ...[1, 5, 10, 50, 100, 500, SECOND, 5 * SECOND, 10 * SECOND, 60 * SECOND, 300 * SECOND],
   ...[600 * SECOND, 1800 * SECOND, HOUR, 6 * HOUR, DAY, 7 * DAY, 28 * DAY, 364 * DAY],
@@ -28,7 +36,10 @@ export function newRate(): RateSums {
   return { periodMs: 1, records: new Map() }
 }
 
-/** @param timestamp in milliseconds; a negative one is none */
+/**
+ * Adds records at a timestamp in milliseconds. A negative timestamp means that there is none, and
+ * is ignored.
+ */
 export function addRate(sums: RateSums, timestamp: bigint, records: number): void {
   if (timestamp < 0n || records === 0) return
   const period = Math.floor(Number(timestamp) / sums.periodMs)
@@ -44,7 +55,7 @@ export function mergeRate(into: RateSums, from: RateSums): void {
   }
 }
 
-/** Null if no record has a time. */
+/** Returns the histogram, or null if no record has a timestamp. */
 export function rateStats({ periodMs, records }: RateSums): RateStats | null {
   if (records.size === 0) return null
   const [first, last] = bounds(records)
@@ -59,6 +70,7 @@ function bounds(records: ReadonlyMap<number, number>): readonly [first: number, 
   return [Math.min(...records.keys()), Math.max(...records.keys())]
 }
 
+/** Lengthens the periods until the counts span at most {@link MAX_PERIODS} of them. */
 function shrink(sums: RateSums): void {
   for (;;) {
     const [first, last] = bounds(sums.records)

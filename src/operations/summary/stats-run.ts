@@ -1,3 +1,7 @@
+/**
+ * The work of the `stats` command: decodes every record of the named segments, with worker threads
+ * for large logs, and sums them up by partition.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import { allowedThreads } from '../../base/platform/thread-budget.ts'
 import type { Source } from '../../sources/locate/source.ts'
@@ -14,16 +18,19 @@ import {
 import { SumsAhead } from './stats-ahead.ts'
 import { type PartitionStats, segmentSums, StatsSums, type SummedStats } from './stats.ts'
 
-/** For fewer bytes of logs, starting threads costs more than it saves. */
+/**
+ * The total size of logs from which threads are used. Below it, starting them costs more than it
+ * saves.
+ */
 const THREADS_FROM_BYTES = 64 * 1024 * 1024
 
 export interface StatsOptions extends OperationOptions {
   readonly threads?: number | undefined
-  /** With false, the result has no distinct or frequent keys. */
+  /** Whether to count distinct and frequent keys. The default is true. */
   readonly countsKeys?: boolean
 }
 
-/** Decodes every record of a source, and sums them up by partition. */
+/** Returns the statistics of each partition of a source. */
 export async function statsOf(
   source: Source,
   options: StatsOptions,
@@ -46,7 +53,10 @@ export async function statsOf(
   }
 }
 
-/** Adds the segments in their order, on which the frequent keys depend. Each comes from a worker, or else is read. */
+/**
+ * Sums up a partition's segments in their order, on which the frequent keys depend. The sums of
+ * each segment come from a worker, or else it is read here.
+ */
 function* sumPartition(
   fs: FileSystem,
   segments: readonly SizedSegment[],

@@ -1,18 +1,26 @@
-/** Values of 2^47 bytes and more share the last bucket. */
+/** Histograms of sizes in bytes, which `stats` keeps for batches, records, keys and values. */
+
+/** The number of buckets. Sizes of 2^47 bytes and more share the last one. */
 const BUCKETS = 48
 
-/** How large things are: bytes each. */
+/** The distribution of a set of sizes, in bytes. */
 export interface SizeStats {
   readonly count: number
   readonly total: number
   readonly min: number
   readonly mean: number
   readonly max: number
-  /** Rising; `upTo` is included, and the bucket before ends below it. Empty buckets at both ends are left out. */
+  /**
+   * The buckets in rising order. Each counts the sizes above the previous bucket's `upTo`, up to
+   * and including its own. Empty buckets at both ends are left out.
+   */
   readonly histogram: readonly { readonly upTo: number; readonly count: number }[]
 }
 
-/** Counts sizes in buckets of powers of two; plain data, so that threads can hand it over. */
+/**
+ * The running counts of sizes, in buckets of powers of two. They are plain data, so that threads
+ * can pass them.
+ */
 export interface SizeSums {
   count: number
   total: number
@@ -31,7 +39,7 @@ export function addSize(sums: SizeSums, bytes: number): void {
   sums.total += bytes
   if (bytes < sums.min) sums.min = bytes
   if (bytes > sums.max) sums.max = bytes
-  // 0 and 1, 2, 3 and 4, 5 to 8 …
+  // The buckets hold the sizes 0 to 1, 2, 3 to 4, 5 to 8, and so on.
   const bucket = bytes <= 1 ? 0 : Math.min(BUCKETS - 1, 32 - Math.clz32(bytes - 1))
   sums.buckets[bucket] = (sums.buckets[bucket] ?? 0) + 1
 }
@@ -44,7 +52,7 @@ export function mergeSizes(into: SizeSums, from: SizeSums): void {
   for (const [i, count] of from.buckets.entries()) into.buckets[i] = (into.buckets[i] ?? 0) + count
 }
 
-/** Null if there is nothing to report. */
+/** Returns the distribution, or null if no size was added. */
 export function sizeStats({ count, total, min, max, buckets }: SizeSums): SizeStats | null {
   if (count === 0) return null
   const first = buckets.findIndex((n) => n > 0)

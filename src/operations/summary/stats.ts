@@ -1,3 +1,7 @@
+/**
+ * The figures of the `stats` command, and the code that accumulates them from the records of one
+ * segment at a time.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import { COMPRESSION_TYPES, type CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
@@ -33,7 +37,7 @@ import {
 } from './stats-sizes.ts'
 import type { RowName } from './row-names.ts'
 
-/** Of a key and a value of magic 0 and 1. */
+/** The size of the two length fields, for the key and the value, in a message of magic 0 or 1. */
 const LEGACY_LENGTHS_BYTES = 8
 const SMALL_PAYLOAD_BYTES = 256 * 1024
 
@@ -41,41 +45,43 @@ const SMALL_PAYLOAD_BYTES = 256 * 1024
 export interface CodecShare {
   readonly batches: number
   readonly records: number
-  /** Of the records as they are on disk. */
+  /** The size of the records as they are on disk. */
   readonly bytes: number
   readonly uncompressedBytes: number
-  /** Uncompressed by compressed size. */
+  /** The uncompressed size divided by the compressed size. */
   readonly ratio: number
 }
 
 /** A partition, as `stats --json` prints it. */
 export interface PartitionStats extends RowName {
   readonly segments: number
-  /** Of the logs, without preallocated space. */
+  /** The size of the `.log` files, without preallocated space. */
   readonly bytes: number
   readonly batches: number
-  /** Without control records, which are counted by themselves. */
+  /** The number of records, without control records, which are counted separately. */
   readonly records: number
   readonly controlRecords: number
-  /** Of the records; null if none has a timestamp. */
+  /**
+   * The earliest timestamp of the records. This and `lastTimestamp` are null if no record has one.
+   */
   readonly firstTimestamp: bigint | null
   readonly lastTimestamp: bigint | null
-  /** Records over time, by the latest time of their batches; null if none has one. */
+  /** The records over time, by the largest timestamp of their batches. Null if no batch has one. */
   readonly rate: RateStats | null
   readonly batchBytes: SizeStats | null
-  /** Of the encoded records, uncompressed. */
+  /** The sizes of the encoded records, uncompressed. */
   readonly recordBytes: SizeStats | null
   readonly keyBytes: SizeStats | null
   readonly valueBytes: SizeStats | null
-  /** What the records' headers take of `recordBytes`. */
+  /** The part of `recordBytes` that the records' headers take. */
   readonly headerBytes: number
   readonly nullKeys: number
   readonly nullValues: number
-  /** Different keys that are not null. */
+  /** The number of distinct keys that are not null. */
   readonly keys: DistinctCount
-  /** The keys that most records have, at most ten; none if each key is there once. */
+  /** The most frequent keys, at most ten. Empty if each key occurs once. */
   readonly frequentKeys: readonly FrequentKey[]
-  /** Different producer ids. */
+  /** The number of distinct producer ids. */
   readonly producers: DistinctCount
   readonly compression: Readonly<Partial<Record<CompressionType, CodecShare>>>
 }
@@ -89,7 +95,10 @@ interface CodecSums {
   uncompressedBytes: number
 }
 
-/** What segments amount to; sums of several add up. */
+/**
+ * The running totals of one or more segments. The totals of a worker thread can be merged into
+ * them.
+ */
 export class StatsSums {
   segments = 0
   bytes = 0
@@ -101,7 +110,7 @@ export class StatsSums {
   nullValues = 0
   firstTimestamp: bigint | null = null
   lastTimestamp: bigint | null = null
-  /** Of the segment that was added last; null if that is empty. */
+  /** The last offset of the segment that was added last, or null if that is empty. */
   lastOffset: bigint | null = null
   readonly rate = newRate()
   readonly batchBytes = newSizes()
@@ -114,8 +123,9 @@ export class StatsSums {
   readonly codecs = new Map<CompressionType, CodecSums>()
   readonly #countsKeys: boolean
   /**
-   * A worker counts the keys of each segment by themselves. So does every walk, because the
-   * frequent keys would otherwise depend on who has read the segment.
+   * The frequent keys of the current segment. A worker counts each segment separately, so the
+   * command's thread does too. Otherwise the result would depend on which thread has read a
+   * segment.
    */
   #segmentKeys = new FrequentKeys()
 
@@ -181,7 +191,7 @@ export class StatsSums {
     }
   }
 
-  /** All of it as plain data, for another thread. */
+  /** Returns the totals as plain data, for another thread. */
   state(): StatsState {
     const { segments, bytes, batches, records, controlRecords, nullKeys, nullValues } = this
     const { batchBytes, recordBytes, keyBytes, valueBytes } = this
@@ -233,7 +243,7 @@ export class StatsSums {
   }
 }
 
-/** Uncompressed by compressed size, to a hundredth. */
+/** Returns the uncompressed size divided by the compressed size, rounded to two decimals. */
 export function ratioOf({
   bytes,
   uncompressedBytes,
@@ -263,8 +273,8 @@ export interface StatsState {
 }
 
 /**
- * Decodes every record of one log, and adds it to `sums`. Checksums are checked: what is damaged ends the walk and is
- * returned. Yields the bytes done.
+ * Decodes every record of one `.log` file, and adds it to `sums`. Checksums are checked, and damage
+ * ends the walk and is returned. Yields the number of bytes read so far.
  */
 export function* segmentSums(
   fileSystem: FileSystem,
@@ -306,12 +316,13 @@ function addBatch(sums: StatsSums, batch: Batch): void {
 
 let smallPayloads: PayloadBuffer | undefined
 
-/** The uncompressed records, which are valid until the next call. */
+/** Returns a batch's uncompressed records, which are valid until the next call. */
 function payloadOf(batch: RecordBatch): Buffer {
   // An empty batch has nothing to decompress, whatever codec it names.
   if (batch.count === 0) return Buffer.alloc(0)
   const type = batch.compressionType
-  // With these codecs, setting up the general decoder costs more than a small batch itself.
+  // lz4 and zstd use a reused buffer, because setting up their general decoder costs more than a
+  // small batch itself.
   if (type !== 'lz4' && type !== 'zstd') return batch.payload()
   const buffer = (smallPayloads ??= new PayloadBuffer(SMALL_PAYLOAD_BYTES))
   buffer.clear()
@@ -347,7 +358,7 @@ function addRecords(sums: StatsSums, batch: RecordBatch, payload: Buffer): void 
   sums.timestamps(isAppendTime || batch.hasDeleteHorizon ? maxTimestamp : first, maxTimestamp)
 }
 
-/** Returns what the messages take, uncompressed. */
+/** Adds the messages of a batch of magic 0 or 1, and returns their uncompressed size. */
 function addLegacyRecords(sums: StatsSums, batch: LegacyBatch): number {
   const header = batch.magic === 0 ? LEGACY_HEADER_V0_BYTES : LEGACY_HEADER_V1_BYTES
   let bytes = 0

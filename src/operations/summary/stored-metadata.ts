@@ -1,3 +1,7 @@
+/**
+ * Reads the cluster's metadata from files for the `metadata` command, whose result
+ * operations/summary/metadata.ts builds.
+ */
 import { basename, dirname } from 'node:path'
 import { quorumOf } from '../../internal-topics/metadata/quorum.ts'
 import { isOfZooKeeper } from '../../internal-topics/placement/zookeeper.ts'
@@ -23,9 +27,11 @@ import { findDecoders } from '../../sources/read/internal-hint.ts'
 import { segmentBases, topicIdIn } from '../../storage/index.ts'
 
 /**
- * The best metadata among log directories and copies of `__cluster_metadata-0`, with its quorum and the ranking,
- * or that of one snapshot file or of the first segments.
- * @throws InvalidArgumentError for other paths or several clusters, and the damage of the best copy if no other makes up for it
+ * Returns the metadata of the best copy among log directories and copies of `__cluster_metadata-0`,
+ * with its quorum and the ranking of the copies. The paths may also be one snapshot file, or the
+ * first segments of the log.
+ * @throws InvalidArgumentError for other paths, or for several clusters
+ * @throws the damage of the best copy, if no other copy makes up for it
  */
 export function storedMetadata(given: Source): ClusterMetadata {
   const source = withCopiesBelow(given)
@@ -59,7 +65,10 @@ export function storedMetadata(given: Source): ClusterMetadata {
   }
 }
 
-/** Whether a path is a `.log` file, or a directory of renamed ones that nothing marks as a copy of the metadata log. */
+/**
+ * Returns whether a path is a `.log` file, or a directory of renamed ones that nothing marks as a
+ * copy of the metadata log.
+ */
 function isSegments(found: ResolvedPath): boolean {
   if (found.kind === 'file') return dumpTarget(found.shown)?.kind === 'log'
   if (found.kind !== 'partition' || !found.origin.isJoined) return false
@@ -67,7 +76,7 @@ function isSegments(found: ResolvedPath): boolean {
 }
 
 function metadataOfSegments(given: Source): ClusterMetadata {
-  // The topic chooses among those in the metadata, and not among the files.
+  // `--topic` selects among the topics in the metadata, so it must not filter the files.
   const source = given.with({ topic: undefined, partition: undefined })
   const [file = ''] = source.paths
   const refusal = (why: string): InvalidArgumentError =>

@@ -1,4 +1,7 @@
-/** Finds in log directories the sizes that their brokers would report. */
+/**
+ * Measures the replicas in log directories as their brokers would report them, as the input for
+ * operations/summary/replica-sizes.ts.
+ */
 import { join } from 'node:path'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { systemErrorReason } from '../../base/platform/system-errors.ts'
@@ -35,7 +38,7 @@ import type {
 } from './replica-sizes.ts'
 
 export interface StoredReplicas extends ReplicaSizes {
-  /** It has the metadata that counts. */
+  /** The layout whose metadata is used: that of the cluster, or of the single node. */
   readonly layout: NodeLayout
   /** The partition directories that no broker reports, because they are stray or deleted. */
   readonly unreported: readonly PartitionPath[]
@@ -47,7 +50,10 @@ export interface MeasureOptions {
   readonly isWanted: (partition: TopicPartition) => boolean
   /** The sizes that the caller has already, by the path of the partition directory. */
   readonly knownBytes?: ReadonlyMap<string, number>
-  /** The replicas of a cluster that the caller has ranked, which has read their ids and sizes. */
+  /**
+   * The replicas of a cluster that the caller has ranked. Their topic ids and sizes are known from
+   * that, and are not read again.
+   */
   readonly ranked?: readonly Replica[] | undefined
 }
 
@@ -62,7 +68,8 @@ const NOT_NAMED: Obstacle = {
 }
 
 /**
- * Measures the wanted replicas of one node or of a cluster. Yields the bytes that it has passed.
+ * Measures the wanted replicas of one node or of a cluster. Yields the number of bytes measured so
+ * far.
  */
 export function* measureReplicas(
   source: Source,
@@ -79,7 +86,7 @@ export function* measureReplicas(
   )
   const ids = new Set([...(state?.brokers.keys() ?? []), ...all.flatMap((it) => it.replicas)])
   const byDir = new Map(ranked.map((each) => [each.path.dir, each]))
-  // The reader of a single node has the side files already.
+  // For a single node the side files are already cached, so the id comes from them.
   const topicIdOf = (path: PartitionPath): string | undefined =>
     cluster === undefined
       ? sideFilesOf(path).topicId
@@ -116,7 +123,8 @@ export function* measureReplicas(
           yield (done += bytes)
         }
       }
-      // The free space here may be that of a disk which holds a copy.
+      // The disk's size and free space stay null, because this directory may be a copy on another
+      // disk.
       const path = source.shown(root.shown)
       logDirs.push({ path, error: null, replicas, totalBytes: null, usableBytes: null })
     }
@@ -128,7 +136,9 @@ export function* measureReplicas(
   return { brokers, assignments: state && all.filter(isWanted), layout, unreported, guesses }
 }
 
-/** The bytes of the local segments, without the unused space of a preallocated one. */
+/**
+ * Returns the bytes of a replica's local segments, without the unused space of a preallocated one.
+ */
 export function replicaBytesOf(path: PartitionPath, node: NodeLayout): number {
   const { fs, dir, origin, logNames } = path
   const localStart = origin.remotePart?.localLogStartOffset ?? 0n
@@ -138,7 +148,7 @@ export function replicaBytesOf(path: PartitionPath, node: NodeLayout): number {
   return usedSizesOf({ fs, dir, node }, names).reduce((sum, size) => sum + size, 0)
 }
 
-/** Sorts the named directories into brokers, each with the metadata of `layout`. */
+/** Groups the named directories by broker. Each broker uses the metadata of `layout`. */
 function namedBrokersOf(
   source: Source,
   layout: NodeLayout,
@@ -183,7 +193,7 @@ function namedBrokersOf(
 }
 
 /**
- * Whether a directory is a controller's, or a broker's `metadata.log.dir` that is not in
+ * Returns whether a directory is a controller's, or a broker's `metadata.log.dir` that is not in
  * `log.dirs`.
  */
 function isOnlyForMetadata(
@@ -201,7 +211,10 @@ function isOnlyForMetadata(
   return registered.length > 0 && directoryId !== undefined && !registered.includes(directoryId)
 }
 
-/** A broker whose disk was replaced has as many named directories as it has registered. */
+/**
+ * Returns an obstacle if the broker has log directories that were not named. There is none for a
+ * replaced disk, because then as many directories were named as are registered.
+ */
 function unnamedDirectoriesOf(node: NodeLayout, roots: readonly DataRootPath[]): Obstacle[] {
   if (!node.hasOtherDirectories) return []
   const near = node.nearbyDirectories.map((path) => shellQuoted(path))

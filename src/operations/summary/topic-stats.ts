@@ -11,22 +11,30 @@ import { type CodecShare, type PartitionStats, ratioOf } from './stats.ts'
 export interface TopicStats {
   readonly topic: string
   readonly partitions: number
-  /** Without control records. */
+  /** The number of records, without control records. */
   readonly records: number
-  /** Of the logs, in one replica of each partition. */
+  /** The size of the `.log` files, in one replica of each partition. */
   readonly bytes: number
   readonly batches: number
-  /** Those that hold records, beginning with the one that takes the most bytes. */
+  /** The codecs that hold records, beginning with the one that takes the most bytes. */
   readonly codecs: readonly CompressionType[]
-  /** Uncompressed by compressed size of the records; null without records. */
+  /**
+   * The uncompressed size of the records divided by their compressed size. Null without records.
+   */
   readonly ratio: number | null
-  /** As the batches are stored; null if there is none. */
+  /** The mean size of a batch as it is stored. Null without batches. */
   readonly meanBatchBytes: number | null
-  /** What the records' headers take of the uncompressed records, from 0 to 1; null without records. */
+  /**
+   * The share of the uncompressed records that their headers take, from 0 to 1. Null without
+   * records.
+   */
   readonly headerShare: number | null
 }
 
-/** Sums up one replica of each partition by topic, the largest first. */
+/**
+ * The work of `stats --by topic`: sums up one replica of each partition by topic, the largest topic
+ * first.
+ */
 export async function topicStatsOf(
   source: Source,
   options: StatsOptions,
@@ -42,7 +50,11 @@ export async function topicStatsOf(
   return { results: topics, errors, isList: true }
 }
 
-/** The source chooses among the log directories of a cluster. Of replicas that are named one by one, the largest counts. */
+/**
+ * Returns the paths to read, with one replica of each partition. Among the log directories of a
+ * cluster the source chooses the best. Among replicas that are named one by one, the largest
+ * counts.
+ */
 function oneReplicaEach(source: Source): ResolvedPath[] {
   const best = source.best()
   const named = best.filter((found) => found.kind === 'partition')

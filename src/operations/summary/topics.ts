@@ -1,3 +1,7 @@
+/**
+ * The work of the `topics` command on log directories: a row for each topic, with its partitions,
+ * records, size and settings.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { ifIntact } from '../../base/machine-failure.ts'
 import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
@@ -27,58 +31,72 @@ import { notedNodeOf, survey } from '../../sources/locate/survey.ts'
 
 export interface TopicSummary {
   readonly topic: string
-  /** Null for a topic of a Kafka that gave none. */
+  /** The topic id, or null for a topic of an old Kafka that assigned none. */
   readonly topicId: string | null
-  /** Kafka keeps its own state in it. */
+  /** Whether it is one of Kafka's internal topics. */
   readonly internal: boolean
-  /** In this root. */
+  /** The number of partitions in these log directories. */
   readonly partitions: number
-  /** In the cluster; null if the root does not say. */
+  /** The number of partitions in the cluster, or null if there is no metadata on the topic. */
   readonly partitionsOfCluster: number | null
-  /** From the log start on, without those that are only in remote storage; null if they were not counted. */
+  /**
+   * The number of records from the log start on, without those that are only in remote storage.
+   * Null if they were not counted.
+   */
   readonly records: bigint | null
-  /** How many offsets are only in remote storage; absent for a topic without tiered storage. */
+  /**
+   * The number of offsets that are only in remote storage. Absent for a topic without tiered
+   * storage.
+   */
   readonly remoteOffsets?: bigint
   readonly bytes: number
   readonly segments: number
-  /** Of the first and the latest record, in milliseconds; null without a time, and if records were not counted. */
+  /**
+   * The timestamp of the first record in milliseconds, and in `lastTimestamp` that of the latest.
+   * Both are null if no record has one, or if records were not counted.
+   */
   readonly firstTimestamp: bigint | null
   readonly lastTimestamp: bigint | null
-  /** The latest of its partitions, −1 for none. */
+  /** The highest leader epoch of the topic's partitions, or −1 if there is none. */
   readonly leaderEpoch: number
-  /** What was set and differs from Kafka's default; null if the root does not say. */
+  /** The settings that were set and differ from Kafka's defaults. Null if there is no metadata. */
   readonly settings: Readonly<Record<string, string>> | null
 }
 
 export interface ReplicatedTopic extends TopicSummary, ReplicatedSize {}
 
-/** A topic of a log directory or of a running cluster, whose brokers do not tell everything. */
+/** A topic of a log directory or of a running cluster, whose brokers do not report every figure. */
 export interface ListedTopic extends Omit<ReplicatedTopic, 'bytes' | 'segments'> {
-  /** Null if the cluster does not tell. */
+  /** The size in bytes. This and `segments` are null if the cluster does not report them. */
   readonly bytes: number | null
   readonly segments: number | null
-  /** `records` is the number of offsets, of which transaction markers and compaction leave some without a record. */
+  /**
+   * Set if `records` is the number of offsets, which is too high where transaction markers or
+   * compaction leave offsets without a record.
+   */
   readonly recordsAreEstimated?: true
 }
 
 export interface TopicsOfRoot {
   readonly topics: readonly TopicSummary[]
-  /** What could not be read; the rows hold the rest. */
+  /** The errors for what could not be read. The rows cover the rest. */
   readonly errors: readonly KafkatsError[]
-  /** How many topics that Kafka keeps for itself are there and not listed. */
+  /** The number of Kafka's internal topics that are present but not listed. */
   readonly leftOut: number
-  /** Which partitions are absent or stray, one sentence each. */
+  /** Notes on the partitions that are absent or stray, one sentence each. */
   readonly notes: readonly string[]
 }
 
 export interface ListTopicsOptions extends SummaryOptions {
-  /** List Kafka's own topics too. */
+  /** Whether to list Kafka's internal topics too. */
   readonly internal?: boolean | undefined
-  /** Do not count records. */
+  /** Whether to skip counting the records. */
   readonly fast?: boolean | undefined
 }
 
-/** The chosen topics of one node. One of Kafka's own is listed if it is named. */
+/**
+ * Returns the selected topics of one node. One of Kafka's internal topics is listed if it is named.
+ */
 export async function listTopics(
   source: Source,
   options: ListTopicsOptions,
@@ -117,15 +135,15 @@ export async function listTopics(
   return { topics, leftOut: found.leftOut }
 }
 
-/** What a {@link RecordCount} has found in a whole partition. */
+/** The result of a {@link RecordCount} over a whole partition. */
 export interface KnownCount {
   readonly records: number
   readonly span: TimeSpan
-  /** By the greatest time of each batch. */
+  /** The records over time, by the largest timestamp of each batch. */
   readonly rate: RateSums | undefined
 }
 
-/** What one partition adds to the row of its topic. */
+/** One partition's contribution to the row of its topic. */
 interface PartitionSums extends KnownCount, Pick<PartitionPath, 'node' | 'dir'> {
   readonly bytes: number
   readonly isSound: boolean
@@ -137,20 +155,26 @@ interface PartitionSums extends KnownCount, Pick<PartitionPath, 'node' | 'dir'> 
 }
 
 interface CountOptions {
-  /** Reads the headers of all batches to count records; otherwise logs are only opened. */
+  /**
+   * Whether to count records, which reads the headers of all batches. Otherwise the logs are only
+   * opened.
+   */
   readonly count: boolean
-  /** Lists the topics that Kafka keeps for itself too. */
+  /** Whether to list Kafka's internal topics too. */
   readonly internal: boolean
   readonly omissions?: Omissions
-  /** A partition is not walked if there is one. */
+  /** Returns a count that the caller has already, so that the partition need not be walked. */
   readonly knownCount?: (partition: PartitionPath, logStartOffset: bigint) => KnownCount | undefined
-  /** Takes the records over time of each partition that is counted. */
+  /** Receives the records over time of each partition that is counted. */
   readonly onRate?: (topic: string, rate: RateSums) => void
-  /** Takes the size of each log that is all on this disk, and ends with a whole batch. */
+  /** Receives the size of each log that is all on this disk and ends with a whole batch. */
   readonly onSoundLog?: (dir: string, bytes: number) => void
 }
 
-/** A row for each topic with partitions in the log directories of a node, by name. Yields how many bytes of logs it has passed. */
+/**
+ * Returns a row for each topic that has partitions in a node's log directories, sorted by name.
+ * Yields the number of bytes of logs read so far.
+ */
 export function* topicsOf(
   named: NodePaths,
   options: CountOptions,
@@ -207,11 +231,14 @@ export function* topicsOf(
 
 interface CountedLog extends Pick<Log, 'segments' | 'logStartOffset' | 'close'> {
   readonly leaderEpochs: { readonly latestEpoch: number | undefined }
-  /** Only a sound log has it. */
+  /** Present only if the fast path of operations/summary/sound-log.ts has opened the log. */
   readonly missing?: MissingOffsets
 }
 
-/** The engine takes the leader epochs from the batches if their checkpoint is damaged. */
+/**
+ * Opens a log by the fast path if it can. A damaged side file rules that out, because only a `Log`
+ * takes the leader epochs from the batches if their checkpoint is damaged.
+ */
 function openToCount(partition: PartitionPath): CountedLog {
   const { latestEpoch, damaged } = sideFilesOf(partition)
   const log = damaged.length === 0 ? openSoundLog(partition) : undefined
@@ -308,7 +335,7 @@ function summaryOf(
   }
 }
 
-/** The first that can be read. */
+/** Returns the first topic id that can be read in the partition directories, or null. */
 function idInFolders(partitions: readonly PartitionPath[]): string | null {
   for (const partition of partitions) {
     const { topicId } = sideFilesOf(partition)
@@ -317,7 +344,7 @@ function idInFolders(partitions: readonly PartitionPath[]): string | null {
   return null
 }
 
-/** The settings whose values are not Kafka's defaults. */
+/** Returns the settings whose values are not Kafka's defaults. */
 export function differingSettings(
   settings: ReadonlyMap<string, string> | undefined,
 ): Readonly<Record<string, string>> {

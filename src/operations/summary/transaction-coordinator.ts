@@ -1,3 +1,7 @@
+/**
+ * Looks up in `__transaction_state` what the transaction coordinator knows about a partition's open
+ * transactions, to tell a hanging transaction from one that is still under way.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { FileSystem } from '../../storage/index.ts'
 import { livePartitions, needDataRoot } from '../../sources/locate/nodes.ts'
@@ -6,17 +10,21 @@ import { transactionalIdsOf } from './transactional-ids.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import { ClusterLayout } from '../../internal-topics/placement/cluster-layout.ts'
 
-/** What `__transaction_state` says of the producer of an open transaction. */
+/** The coordinator's state of the producer of an open transaction. */
 export interface CoordinatorView {
   readonly transactionalId: string
   readonly state: string
-  /** The coordinator knows of no open transaction in this partition: nobody is going to end it. */
+  /**
+   * Whether the coordinator knows of no open transaction in this partition, so that it will never
+   * end this one.
+   */
   readonly isHanging: boolean
 }
 
 /**
- * Looks up producers in the partitions of `__transaction_state` that the node has. A producer that is in none of them may be
- * another broker's; undefined if the root has none that is intact.
+ * Looks up producers in the node's partitions of `__transaction_state`, and returns their state by
+ * producer id. A producer that is in none of them may have its coordinator on another broker.
+ * Returns undefined if `open` is empty, or the node has no intact partition of that topic.
  */
 export function coordinatorViews(
   fs: FileSystem,
@@ -24,7 +32,8 @@ export function coordinatorViews(
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
   if (root === undefined || open.length === 0) return undefined
-  // The transactions can be listed without a coordinator's partition that is damaged.
+  // A damaged partition of the coordinator is skipped, because the transactions can be listed
+  // without it.
   const read = coordinatorPartitions(fs, root, node)
     .map((each) => ifIntact(() => transactionalIdsOf(each)))
     .filter((ids) => ids !== undefined)

@@ -7,24 +7,24 @@ import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { intactBatches } from '../../sources/locate/intact-batches.ts'
 import { onListing } from '../../sources/locate/live-partition.ts'
 
-/** A transactional id as its coordinator keeps it. */
+/** A transactional id as its coordinator stores it. */
 export interface TransactionalId {
   readonly transactionalId: string
   readonly producerId: bigint
   readonly producerEpoch: number
-  /** Kafka's name. */
+  /** Kafka's name of the state, such as `Ongoing`. */
   readonly state: string
   readonly timeoutMs: number
-  /** Of the transaction that is open, in milliseconds; −1 for none. */
+  /** The start of the open transaction in milliseconds, or −1 if there is none. */
   readonly startTimestamp: bigint
   readonly lastUpdateTimestamp: bigint
-  /** `topic-partition` each, of the transaction that is open. */
+  /** The partitions of the open transaction, such as `orders-0`. */
   readonly partitions: readonly string[]
 }
 
 /**
- * The transactional ids in a partition of `__transaction_state`, by name. Records of a newer Kafka are passed over, as a
- * coordinator does.
+ * Returns the transactional ids in a partition of `__transaction_state`, sorted by name. Records of
+ * a newer Kafka are skipped, as a coordinator skips them. Throws the first damage in the log.
  */
 export function transactionalIdsOf(partition: PartitionPath): readonly TransactionalId[] {
   return onListing(partition, readIds)

@@ -1,3 +1,7 @@
+/**
+ * The work of the `transactions` command on a partition directory. It finds the open and the
+ * completed transactions, and what holds back the last stable offset.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type FileSystem, hasLiveWriter, type Log, traceTransactions } from '../../storage/index.ts'
@@ -18,42 +22,50 @@ export interface OpenTransaction {
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly firstOffset: bigint
-  /** When its producer wrote last, in milliseconds. */
+  /** The time of the producer's last write, in milliseconds. */
   readonly lastTimestamp: bigint
-  /** What the log directory's `__transaction_state` says of the producer; null if it says nothing. */
+  /**
+   * The producer's state in the log directory's `__transaction_state`, or null if that lacks it.
+   */
   readonly coordinator: CoordinatorView | null
-  /** The log has its marker at this offset, so only the producer state is wrong. Only a scan of the log finds it. */
+  /**
+   * The offset of the transaction's marker, if the log has one and only the producer state is
+   * wrong. Only a scan of the log finds it.
+   */
   readonly markerOffset?: bigint
 }
 
-/** What determines the last stable offset. */
+/**
+ * The reason why the last stable offset is where it is: the log end, the high watermark, or a
+ * transaction.
+ */
 export type StableOffsetHolder =
   | { readonly kind: 'log-end' | 'high-watermark' }
   | {
       readonly kind: 'open'
       readonly transaction: OpenTransaction
-      /** Of its first record, as far as that is still there. */
+      /** The timestamp of the transaction's first record, if that is still in the log. */
       readonly since: bigint | undefined
     }
-  /** It ended, but not below the high watermark yet. */
+  /** A transaction has ended, but its marker is not below the high watermark yet. */
   | { readonly kind: 'unreplicated'; readonly transaction: CompletedTransaction | undefined }
 
 export interface TransactionOverview {
   readonly lastStableOffset: bigint
-  /** Oldest first. */
+  /** The open transactions, oldest first. */
   readonly open: readonly OpenTransaction[]
   readonly holder: StableOffsetHolder
-  /** The log ends inside a batch, and no process is writing it. */
+  /** The error, if the log ends inside a batch and no process is writing it. */
   readonly tornTail: KafkatsError | undefined
   readonly doubts: readonly TransactionInDoubt[]
-  /** The offsets between segments that the walk did not find. */
+  /** The offsets that are missing between segments. */
   readonly gaps: readonly OffsetSpan[]
 }
 
 /**
- * Reads the transactions of a partition: those that are open come from the producer state, those that ended from a walk over
- * the batches, which hands each to `onCompleted` when it comes to its marker. In memory are only the open ones.
- * Yields how many bytes it has passed.
+ * Reads the transactions of a partition. The open ones come from the producer state. The completed
+ * ones come from a walk over the batches, which passes each to `onCompleted` at its marker, so only
+ * open ones are kept in memory. Yields the number of bytes read so far.
  *
  * Throws CorruptBatchError if the log is damaged.
  */
@@ -65,7 +77,8 @@ export function* readTransactions(
   const sums = new TransactionSums(fs, partition, onCompleted, inspectState(partition).result)
   const walker = new PartitionWalk(
     readOnlyContext(fs, partition.dir),
-    // Also what is below the log start, because a transaction may have started there.
+    // The walk includes batches below the log start offset, because a transaction may have begun
+    // there.
     { read: 'headers', startOffset: 0n, reportsGaps: true },
   )
   let tornTail: KafkatsError | undefined
@@ -84,7 +97,7 @@ export function* readTransactions(
   return { ...sums.overview(), tornTail, gaps }
 }
 
-/** Follows the transactions through all batches of a partition, in order. */
+/** Follows the transactions through all batches of a partition, which must be added in order. */
 export class TransactionSums {
   readonly #fs: FileSystem
   readonly #partition: PartitionPath
@@ -93,7 +106,7 @@ export class TransactionSums {
   #knownState: State | undefined
   #unreplicated: CompletedTransaction | undefined
 
-  /** @param state by default it is read when it is first needed */
+  /** @param state the state at the log's end. By default it is read when it is first needed. */
   constructor(
     fs: FileSystem,
     partition: PartitionPath,
@@ -147,20 +160,26 @@ export class TransactionSums {
   }
 }
 
-/** By producer. Markers that a running broker has appended since the state was read do not count. */
+/**
+ * Returns the offset of each open transaction's marker, by producer id. Markers that a running
+ * broker has appended since the state was read do not count.
+ */
 function markersOf(log: Log, { open, logEndOffset }: State): Map<bigint, bigint | undefined> {
   const traces = traceTransactions(log.segments, open, logEndOffset)
   return new Map(traces.map(({ producerId, markerOffset }) => [producerId, markerOffset]))
 }
 
-/** {@link readTransactions}, with the last completed ones and how many there are. */
+/**
+ * The overview of a partition's transactions, with the last completed ones and the number of all
+ * completed ones.
+ */
 export interface LastTransactions extends TransactionOverview {
-  /** In the order of their ends. */
+  /** The last completed transactions, in the order of their ends. */
   readonly completed: readonly CompletedTransaction[]
   readonly completedCount: number
 }
 
-/** {@link readTransactions}, keeping the last `keep` of the completed transactions. */
+/** Runs {@link readTransactions}, and keeps the last `keep` of the completed transactions. */
 export function* lastTransactions(
   partition: PartitionPath,
   keep: number,
@@ -175,12 +194,15 @@ export function* lastTransactions(
   return { ...overview, completed: completed.slice(-keep), completedCount }
 }
 
-/** What holds a partition's last stable offset, and who has a transaction open; no walk over the log. */
+/**
+ * A partition's open transactions and last stable offset, as the producer state gives them without
+ * a walk over the log.
+ */
 export interface TransactionState extends Pick<
   TransactionOverview,
   'lastStableOffset' | 'open' | 'holder'
 > {
-  /** A producer that the log remembers has completed a transaction. */
+  /** Whether any producer in the producer state has completed a transaction. */
   readonly hasCompleted: boolean
 }
 
@@ -197,13 +219,14 @@ function heldBy(transaction: CompletedTransaction | undefined): StableOffsetHold
 interface State extends Pick<TransactionState, 'hasCompleted' | 'lastStableOffset' | 'open'> {
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
-  /** Undefined if only a walk over the log shows it. */
+  /** The holder of the last stable offset, or undefined if only a walk over the log can find it. */
   readonly holder: StableOffsetHolder | undefined
 }
 
 function inspectState(partition: PartitionPath): Inspected<State> {
   return inspectToEnd(partition, (log) => {
-    // A running broker writes it down every few seconds only; by then it was at the log end.
+    // A running broker checkpoints the high watermark only every few seconds, so it is taken to be
+    // at the log end.
     const isRunning = hasLiveWriter(partition.fs, partition.dir, partition.root)
     if (isRunning) log.updateHighWatermark(log.logEndOffset)
     return stateOf(log)
@@ -222,7 +245,7 @@ function stateOf(log: Log): State {
       coordinator: null,
     }
   })
-  // Markers bring the epoch of their coordinator.
+  // Only a marker gives a producer a coordinator epoch.
   const producers = [...producerState.producers()]
   const hasCompleted = producers.some(({ coordinatorEpoch }) => coordinatorEpoch >= 0)
   const holder = holderIn(log, open[0])
@@ -250,7 +273,10 @@ function firstTimestamp(
   return undefined
 }
 
-/** The snapshot at the first segment has the transactions that began in remote storage. */
+/**
+ * Returns the producer snapshot at the first local segment of a tiered log, which has the
+ * transactions that began in remote storage.
+ */
 function producersAtLocalStart(
   fs: FileSystem,
   { node, dir }: PartitionPath,

@@ -1,16 +1,25 @@
+/**
+ * Explains a group's lag that never shrinks, for the `groups` command: the remaining offsets may
+ * hold only transaction markers and aborted records.
+ */
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { outcomeOf } from '../../sources/outcomes/open-transactions.ts'
 import { PartitionWalk, readOnlyContext } from '../../sources/scan/partition-walk.ts'
 
-/** What a range of offsets holds if consumers of committed records get nothing from it. */
+/** The contents of a range of offsets from which a `read_committed` consumer gets nothing. */
 export type WithoutRecords = 'only-markers' | 'only-aborted'
 
-/** The first batch mostly is one with records; after this many the answer is that there may be some. */
+/**
+ * The number of batches after which the search gives up, and assumes that there are records.
+ * Usually the first batch has some.
+ */
 const MAX_BATCHES = 1000
 
 /**
- * Why the offsets from `startOffset` to `endOffset`, which is excluded, hold no committed record; null if they hold one, or may.
- * Reads headers and markers only. Throws KafkatsError for a segment that cannot be opened.
+ * Returns the reason why the offsets from `startOffset` up to, but excluding, `endOffset` hold no
+ * committed record. Returns null if they hold one, or may. It reads only headers and markers.
+ *
+ * Throws KafkatsError for a segment that cannot be opened.
  */
 export function withoutRecords(
   { fs, dir }: PartitionPath,
@@ -20,7 +29,7 @@ export function withoutRecords(
     read: 'headers',
     startOffset,
   })
-  /** Producers whose records were passed, and the marker after them not yet. */
+  /** The producers whose records were seen, but not yet the marker after them. */
   const undecided = new Set<bigint>()
   let hasAborted = false
   try {
