@@ -10,8 +10,9 @@ import { omissionOf } from '../../sources/omission.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
 /**
- * Sums up the replicas that each broker holds, for the `topics` command, from the log directories
- * of one node or of a cluster. Every replica counts, and not only the best one of each partition.
+ * The work of `topics --by broker`: sums up the replicas that each broker holds, from the log
+ * directories of one node or of a cluster. Every replica counts, and not only the best one of each
+ * partition.
  */
 export async function listBrokers(
   source: Source,

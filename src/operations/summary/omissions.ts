@@ -44,8 +44,8 @@ export function topicNotes(
 }
 
 /**
- * Returns the notes on what the rows of the `incomplete` brokers lack, and on why the obstacles of
- * the `others` do not affect the result.
+ * Returns the notes on what the rows of the `short` brokers lack, which are those with incomplete
+ * sums, and on why the obstacles of the `others` do not affect the result.
  */
 export function brokerOmissions(
   { short, others }: Readonly<Record<'short' | 'others', readonly ObstructedBroker[]>>,
