@@ -54,6 +54,29 @@ export interface PartitionTotals {
 /** What was appended to a directory, or to each partition of a topic that got something. */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
 
+/** A batch that the leader of a partition has acknowledged. */
+export interface AppendedBatch {
+  readonly baseOffset: bigint
+  readonly count: number
+  readonly sizeInBytes: number
+}
+
+/** Adds a batch to the totals of its partition, which are undefined before the first one. */
+export function totalsWith(
+  totals: PartitionTotals | undefined,
+  partition: string,
+  { baseOffset, count, sizeInBytes }: AppendedBatch,
+): PartitionTotals {
+  return {
+    partition,
+    firstOffset: totals?.firstOffset ?? baseOffset,
+    lastOffset: baseOffset + BigInt(count - 1),
+    records: (totals?.records ?? 0) + count,
+    batches: (totals?.batches ?? 0) + 1,
+    bytes: (totals?.bytes ?? 0) + sizeInBytes,
+  }
+}
+
 /** What the result says of a topic that the command has created. */
 export type Creation = Pick<PartitionTotals, 'createdPartitions' | 'retention'>
 

@@ -3,6 +3,7 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import { batchAt } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
+import { rewriteBatch } from '../../records/rewrite.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { DEFAULT_BATCH_BYTES, grownBatchBytes } from '../append/batch-growth.ts'
 
@@ -106,4 +107,19 @@ export class BatchSize {
       return { bytes: builder.build() ?? assert.fail('a part is empty'), start: end - count, count }
     })
   }
+}
+
+/**
+ * Returns a batch in a codec that makes it fit, or unchanged if it fits or no codec helps. Every client reads gzip, and zstd finds
+ * repetitions that are further apart. Random bytes are smallest without a codec.
+ */
+export function fitted(bytes: Buffer, maxBytes: number): Buffer {
+  if (bytes.length <= maxBytes) return bytes
+  const batch = batchAt(bytes)
+  assert(batch instanceof RecordBatch)
+  for (const type of ['gzip', 'zstd', 'none'] as const) {
+    const compressed = rewriteBatch(batch, batch.payload(), type)
+    if (compressed.length <= maxBytes) return Buffer.from(compressed)
+  }
+  return bytes
 }

@@ -15,9 +15,10 @@ import {
 import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
 import { DEFAULT_BATCH_BYTES } from '../append/batch-growth.ts'
 import { type FeedPreview, walkFeed } from '../append/sink.ts'
+import { fitted } from './batch-size.ts'
 import type { OnPlaced } from './destination-topic.ts'
 import { type InputSurvey, keep, type KeptRecord } from './input-survey.ts'
-import { fitted, type TopicAppenderOptions } from './topic-appender.ts'
+import type { TopicAppenderOptions } from './topic-appender.ts'
 import { topicFactsOf } from './topic-keys.ts'
 
 /** The configs by which a leader refuses a batch. */

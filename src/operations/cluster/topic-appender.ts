@@ -6,17 +6,14 @@ import {
   type Partitioner,
   type PartitionerFactory,
 } from '../append/partitioner.ts'
-import type { PartitionTotals, RecordSink } from '../append/sink.ts'
+import { type PartitionTotals, type RecordSink, totalsWith } from '../append/sink.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { BatchPlaces } from '../../records/batch-places.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { type EncodeLoop, findEncodeLoop } from '../../records/encode-loop.ts'
 import { namingInput } from '../../records/input-place.ts'
 import type { InputRows, InputTable } from '../../records/input-table.ts'
-import { batchAt } from '../../records/batches.ts'
-import { RecordBatch } from '../../records/record-batch.ts'
 import { incrementSequence } from '../../records/sequences.ts'
-import { rewriteBatch } from '../../records/rewrite.ts'
 import type { Cluster } from '../../client/cluster.ts'
 import { newProducer, type Producer } from '../../client/producer-id.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
@@ -28,7 +25,7 @@ import {
 import { configsIfAtHand } from '../../client/topic-admin.ts'
 import { codecPool, isSlowCodec } from '../../records/codec-pool.ts'
 import { setImmediate } from '../../base/platform/timers.ts'
-import { BatchSize } from './batch-size.ts'
+import { BatchSize, fitted } from './batch-size.ts'
 
 export interface TopicAppenderOptions {
   /** All records go there; by default the partitioner decides. */
@@ -243,18 +240,11 @@ export class TopicAppender implements RecordSink {
         this.#size
           .split(bytes, maxBytes)
           ?.map((part) => this.#outgoing(lane, { ...part, places, start: start + part.start })),
-      onAppended: (firstOffset) => {
+      onAppended: (baseOffset) => {
         if (memory !== undefined) this.#spare.push(memory)
         lane.onAcknowledged(count)
-        const { totals } = lane
-        lane.totals = {
-          partition: lane.partition.name,
-          firstOffset: totals?.firstOffset ?? firstOffset,
-          lastOffset: firstOffset + BigInt(count - 1),
-          records: (totals?.records ?? 0) + count,
-          batches: (totals?.batches ?? 0) + 1,
-          bytes: (totals?.bytes ?? 0) + bytes.length,
-        }
+        const batch = { baseOffset, count, sizeInBytes: bytes.length }
+        lane.totals = totalsWith(lane.totals, lane.partition.name, batch)
         lane.unacknowledged -= count
         if (this.#isDue(lane)) this.#sendDueSoon()
       },
@@ -305,16 +295,4 @@ export class TopicAppender implements RecordSink {
       throw error
     }
   }
-}
-
-/** Every client reads gzip, and zstd finds repetitions that are further apart. */
-export function fitted(bytes: Buffer, maxBytes: number): Buffer {
-  if (bytes.length <= maxBytes) return bytes
-  const batch = batchAt(bytes)
-  assert(batch instanceof RecordBatch)
-  for (const type of ['gzip', 'zstd'] as const) {
-    const compressed = rewriteBatch(batch, batch.payload(), type)
-    if (compressed.length <= maxBytes) return Buffer.from(compressed)
-  }
-  return bytes
 }

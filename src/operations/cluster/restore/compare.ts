@@ -2,7 +2,7 @@ import { RecordBatch } from '../../../records/record-batch.ts'
 import type { LogRecord } from '../../../records/record.ts'
 import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
 import type { RecordSource } from '../../../sources/read/record-source.ts'
-import type { SourceBatch } from './source-batch.ts'
+import type { SourceBatch } from '../../copy/source-batch.ts'
 
 export interface Comparison {
   /** How many records of the cluster are those of the source. */

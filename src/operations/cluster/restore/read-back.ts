@@ -1,7 +1,7 @@
 import { BrokerRefusedError, type KafkatsError } from '../../../base/errors.ts'
 import { sourcesOfTopic } from '../topic-sources.ts'
 import { compareRecords } from './compare.ts'
-import { TargetChangedError } from './partition-sender.ts'
+import { TargetChangedError } from './send.ts'
 import type { OnRead } from './source-log.ts'
 import { mayCompact } from './temporary-configs.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'

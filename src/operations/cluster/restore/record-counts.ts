@@ -1,6 +1,6 @@
 import { countWhile } from '../../../base/collections/count-while.ts'
 import type { Batch } from '../../../records/batch.ts'
-import type { SourceBatch } from './source-batch.ts'
+import type { SourceBatch } from '../../copy/source-batch.ts'
 
 /** How many records lie between two neighbouring positions, by the index of the later one. */
 type Counts = Map<number, number>

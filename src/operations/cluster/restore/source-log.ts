@@ -14,7 +14,7 @@ import { folderSource, type RecordSource } from '../../../sources/read/record-so
 import { withRightNames } from '../../../sources/scan/false-names.ts'
 import { RecordCounts } from './record-counts.ts'
 import type { RestoreDamage } from './result.ts'
-import { type SourceBatch, sourceBatchOf } from './source-batch.ts'
+import { type SourceBatch, sourceBatchOf } from '../../copy/source-batch.ts'
 import { damageIn } from './source-damage.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { OnPlanNote } from './plan-notes.ts'

@@ -2,7 +2,7 @@ import type { CompressionType } from '../../../records/compression.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../records/layout.ts'
 import { sizeOfRecord, sizeOfRecordBody } from '../../../records/record.ts'
 import { compressedLimit } from '../../append/batch-growth.ts'
-import type { SourceBatch } from './source-batch.ts'
+import type { SourceBatch } from '../../copy/source-batch.ts'
 
 /** What a topic has to accept in order to take the records of the source unchanged. */
 export class TopicNeeds {

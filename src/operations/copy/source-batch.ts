@@ -1,9 +1,9 @@
-import type { Batch } from '../../../records/batch.ts'
-import { RecordBatch } from '../../../records/record-batch.ts'
-import type { LogRecord } from '../../../records/record.ts'
-import type { SelectedBatch } from '../../../sources/read/record-pass.ts'
+import type { Batch } from '../../records/batch.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
+import type { LogRecord } from '../../records/record.ts'
+import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 
-/** The records to restore of one batch. It is valid until the next batch is read. */
+/** The records of one batch that a restore or a copy sends. They are valid until the next batch is read. */
 export interface SourceBatch {
   readonly batch: Batch
   readonly count: number
@@ -15,7 +15,7 @@ export interface SourceBatch {
 /** @param untilTimestamp does not apply to the records of a transaction, since its marker decides for all of them */
 export function sourceBatchOf(
   { batch, count, records }: SelectedBatch,
-  untilTimestamp: bigint | undefined,
+  untilTimestamp?: bigint,
 ): SourceBatch {
   const until = batch.isTransactional ? undefined : untilTimestamp
   const isWhole =

@@ -1,18 +1,18 @@
-import type { Producer } from '../../../client/producer-id.ts'
-import type { OutgoingBatch, PartitionProducer } from '../../../client/topic-producer.ts'
-import { BrokerRefusedError } from '../../../base/errors.ts'
-import { BatchBuilder, writeRecordBatchHeader } from '../../../records/batch-builder.ts'
+import type { Producer } from '../../client/producer-id.ts'
+import type { OutgoingBatch, PartitionProducer } from '../../client/topic-producer.ts'
+import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builder.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
   NO_PRODUCER_EPOCH,
   NO_PRODUCER_ID,
   NO_SEQUENCE,
-} from '../../../records/batch.ts'
-import type { CompressionType } from '../../../records/compression.ts'
-import { type RecordBatch } from '../../../records/record-batch.ts'
-import { incrementSequence } from '../../../records/sequences.ts'
-import type { BatchSize } from '../batch-size.ts'
-import type { SourceBatch } from './source-batch.ts'
+} from '../../records/batch.ts'
+import type { CompressionType } from '../../records/compression.ts'
+import { type RecordBatch } from '../../records/record-batch.ts'
+import { incrementSequence } from '../../records/sequences.ts'
+import type { AppendedBatch } from '../append/sink.ts'
+import { type BatchSize, fitted } from './batch-size.ts'
+import type { SourceBatch } from '../copy/source-batch.ts'
 
 /** Smaller batches are joined, because a request can have only one batch of a partition. */
 const JOINED_BELOW_BYTES = 4 * 1024
@@ -34,16 +34,17 @@ export interface SenderOptions {
   readonly openCount: number
   /** False if the cluster takes no compressed batches. */
   readonly compresses: boolean
-  readonly onAppended: (records: number) => void
-  /** The offset that the first record must get. */
-  readonly firstOffset: bigint
+  /** Is called for each acknowledged batch, in order. What it throws stops the partition. */
+  readonly onAppended: (batch: AppendedBatch) => void
 }
 
-/** Sends the records of a source to one partition in their codec, and fails as soon as a batch gets other offsets than planned. */
+/**
+ * Sends the records of a source to one partition in their codec. A batch keeps its payload and gets a new header, unless it is cut,
+ * too large for the topic, or so small that it is joined with the next ones.
+ */
 export class PartitionSender {
   readonly #partition: PartitionProducer
   readonly #options: SenderOptions
-  #nextOffset: bigint
   #sequence = 0
   #unacknowledged = 0
   #builder: BatchBuilder | undefined
@@ -52,7 +53,6 @@ export class PartitionSender {
   constructor(partition: PartitionProducer, options: SenderOptions) {
     this.#partition = partition
     this.#options = options
-    this.#nextOffset = options.firstOffset
   }
 
   add({ batch, whole, records }: SourceBatch): void {
@@ -93,6 +93,8 @@ export class PartitionSender {
   }
 
   #sendWhole(whole: RecordBatch): void {
+    // The new header has a new checksum, which would hide any damage from the leader.
+    whole.ensureValid()
     this.flush()
     const { lastOffsetDelta, baseTimestamp, maxTimestamp, count } = whole
     const bytes = Buffer.from(whole.buffer.subarray(0, whole.sizeInBytes))
@@ -117,37 +119,22 @@ export class PartitionSender {
   }
 
   #send(bytes: Buffer, count: number): void {
-    const planned = this.#nextOffset
-    this.#nextOffset += BigInt(count)
     this.#sequence = incrementSequence(this.#sequence, count)
     this.#unacknowledged += count
-    this.#partition.send(this.#outgoing(bytes, count, planned))
+    this.#partition.send(this.#outgoing(bytes, count))
   }
 
-  #outgoing(bytes: Buffer, count: number, planned: bigint): OutgoingBatch {
+  #outgoing(built: Buffer, count: number): OutgoingBatch {
+    const { compresses, maxBatchBytes, size, onAppended } = this.#options
+    const bytes = count === 1 && compresses ? fitted(built, maxBatchBytes) : built
     return {
       bytes,
       split: (maxBytes) =>
-        this.#options.size
-          .split(bytes, maxBytes)
-          ?.map((part) => this.#outgoing(part.bytes, part.count, planned + BigInt(part.start))),
+        size.split(bytes, maxBytes)?.map((part) => this.#outgoing(part.bytes, part.count)),
       onAppended: (baseOffset) => {
-        if (baseOffset !== planned) throw new TargetChangedError(this.#partition.name, planned)
+        onAppended({ baseOffset, count, sizeInBytes: bytes.length })
         this.#unacknowledged -= count
-        this.#options.onAppended(count)
       },
     }
-  }
-}
-
-/** A partition has got other records than the restore has sent, so a repeated restore cannot continue there. */
-export class TargetChangedError extends BrokerRefusedError {
-  constructor(partition: string, offset: bigint) {
-    super(
-      `${partition} differs from the source at offset ${offset}: another producer has written to it, or it has lost records`,
-      {
-        hint: 'stop its producers, and restore it again with --rename or after deleting the topic',
-      },
-    )
   }
 }

@@ -1,0 +1,100 @@
+import type { TopicProducer } from '../../client/topic-producer.ts'
+import type { LogRecord } from '../../records/record.ts'
+import { type FileSystem, hasMounts } from '../../storage/index.ts'
+import type { ThroughputLimit } from '../append/throughput.ts'
+import type { SourceBatch } from '../copy/source-batch.ts'
+import type { PartitionSender } from './partition-sender.ts'
+
+/** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
+const OPEN_PARTITIONS = 24
+const TURN_BYTES = 64 * 1024
+/** The source is not read while more than this waits to be acknowledged. */
+const MAX_QUEUED_BYTES = 4 * 1024 * 1024
+
+/** The batches of one partition of a source, and the sender of their destination. */
+export interface Transfer {
+  readonly batches: AsyncGenerator<SourceBatch, void>
+  readonly sender: PartitionSender
+}
+
+/** Gives a batch to the sender of its partition. */
+type AddBatch = (sender: PartitionSender, batch: SourceBatch) => void | Promise<void>
+
+/**
+ * How many partitions are read at the same time. An archive or a bucket is quick only when it is read in order.
+ * @param systems has the file system of each partition, or undefined for one in a cluster
+ */
+export function openCountOf(systems: readonly (FileSystem | undefined)[]): number {
+  const isMounted = systems.some((fs) => fs !== undefined && hasMounts(fs))
+  return Math.min(systems.length, isMounted ? 1 : OPEN_PARTITIONS)
+}
+
+/** Sends the batches of all partitions, a few of each in turn, and waits until they are acknowledged. */
+export async function sendInTurns(
+  topic: TopicProducer,
+  transfers: readonly Transfer[],
+  { openCount, limit }: { readonly openCount: number; readonly limit: ThroughputLimit | undefined },
+): Promise<void> {
+  const waiting = [...transfers]
+  const open = new Set(waiting.splice(0, openCount))
+  const add: AddBatch =
+    limit === undefined
+      ? (sender, batch) => sender.add(batch)
+      : addWhenDue(limit, () => {
+          for (const { sender } of open) sender.flush()
+          return topic.drain(0)
+        })
+  try {
+    while (open.size > 0) {
+      for (const each of [...open]) {
+        if (await takeTurn(each, add)) continue
+        open.delete(each)
+        const next = waiting.shift()
+        if (next !== undefined) open.add(next)
+      }
+      await topic.drain(MAX_QUEUED_BYTES)
+    }
+    await topic.drain(0)
+  } finally {
+    for (const { batches } of open) await batches.return()
+  }
+}
+
+/** @returns whether the partition may have more */
+async function takeTurn({ batches, sender }: Transfer, add: AddBatch): Promise<boolean> {
+  for (let bytes = 0; bytes < TURN_BYTES;) {
+    const next = await batches.next()
+    if (next.done === true) {
+      sender.flush()
+      return false
+    }
+    await add(sender, next.value)
+    bytes += next.value.batch.sizeInBytes
+  }
+  return true
+}
+
+/**
+ * Divides a batch whose records are not due together, because it may hold those of many seconds.
+ * @param flush sends the records that are due, before it waits for the next ones
+ */
+function addWhenDue(limit: ThroughputLimit, flush: () => Promise<void>): AddBatch {
+  let due = 0
+  return async (sender, batch) => {
+    let records: LogRecord[] | undefined
+    for (let at = 0; at < batch.count;) {
+      if (due === 0) {
+        await flush()
+        due = await limit.take(1, Infinity)
+      }
+      const count = Math.min(due, batch.count - at)
+      if (count === batch.count) sender.add(batch)
+      else {
+        const part = (records ??= [...batch.records()]).slice(at, at + count)
+        sender.add({ ...batch, count, whole: undefined, records: () => part })
+      }
+      at += count
+      due -= count
+    }
+  }
+}
