@@ -25,7 +25,7 @@ export function continuedCopy(
   const isNumbered = numbers.size === sent.length && !numbers.has(-1)
   if (rest.length === 0 || (!isNumbered && sent.length > 1)) return undefined
   const listOf = (
-    valueOf: (each: (typeof sent)[number]) => bigint | number | null | undefined,
+    valueOf: (each: (typeof sent)[number]) => bigint | number | string | null | undefined,
   ): string =>
     rest
       .flatMap((each) => {
@@ -40,7 +40,8 @@ export function continuedCopy(
     last: undefined,
     'max-messages': less(flags['max-messages'], sentCount)?.toString(),
     'max-records': listOf((it) => less(valueFor(flags['max-records'], it.number), it.records)),
-    offset: listOf(({ nextOffset }) => nextOffset),
+    // A partition that has not had its turn is at offset 0, and its log may start later.
+    offset: listOf(({ nextOffset }) => (nextOffset === 0n ? 'earliest' : nextOffset)),
     'until-offset': listOf(({ number }) => records.endOf(number)),
   }
   const kept = raw.flatMap((token) => {

@@ -41,6 +41,10 @@ partitions.
 With --from-bootstrap-server, a missing topic gets the source's number of partitions, and each record keeps its \
 partition. Only --from-command-config has the source's login, and neither cluster gets the other's.
 
+If every record keeps its partition in a cluster, as with --partitioner exported, the partitions are not merged, and \
+the batches are sent with their codec. A filter, a change of the records, --max-messages, --compression and --batch-size \
+encode each record again.
+
 A copy into a directory is all or nothing. If a copy into a cluster ends early, it prints the command that sends the \
 rest. The same command would send everything again.`
   static override examples = [

@@ -158,9 +158,9 @@ describe.each(['a cluster', 'a directory'])('a topic of %s', (kind) => {
     const before = await records('dlq', '--partition', '0')
     interruptAfter(4)
     const first = await copy(...DLQ, '--topic', 'dlq', '--throughput', '1e9', '--json')
-    expect(first.stderr).toContain('  dlq-0: sent below offset 2 (2 records)\n')
+    expect(first.stderr).toContain('  dlq-0: sent below offset 4 (4 records)\n')
     expect(JSON.parse(first.stdout)).toMatchObject({
-      sent: [2, 1, 1].map((nextOffset, at) => ({ partition: `dlq-${at}`, nextOffset })),
+      sent: [4, 0, 0].map((nextOffset, at) => ({ partition: `dlq-${at}`, nextOffset })),
     })
     interruptAfter(5)
     expect((await runHint(await runHint(first))).exitStatus).toBe(0)

@@ -1,4 +1,4 @@
-import { appendFileSync, mkdirSync } from 'node:fs'
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { onTestFinished, vi } from 'vitest'
@@ -13,6 +13,7 @@ import {
   type BatchBuilderOptions,
   buildEndTransactionMarker,
 } from '../../src/records/batch-builder.ts'
+import { batchesIn } from '../../src/records/batches.ts'
 import type { BrokerOptions } from '../../src/server/index.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 import { adminOf } from './follower.ts'
@@ -53,6 +54,11 @@ export function withoutOffsets(records: readonly PrintedRecord[]) {
   }))
 }
 
+/** The batches in the first segment of a partition. */
+export function storedBatches(logDir: string, partition: string) {
+  return [...batchesIn(readFileSync(join(logDir, partition, '00000000000000000000.log')))]
+}
+
 export async function offsetsIn(...argv: string[]) {
   const groups = JSON.parse((await runCommand(Groups, [...argv, '--json'])).stdout) as {
     groupId: string
@@ -73,10 +79,10 @@ export function clusterAt(bootstrap: string) {
       (await offsetsIn(...flags)).map(({ groupId, offset }) => `${groupId} ${offset}`),
     configs: async (topic = 't') =>
       (await withCluster({ bootstrap }, (cluster) => describeTopicConfigs(cluster, topic))).own,
-    purge: async (offset: string) => {
+    purge: async (offset: string, partition = 0) => {
       const admin = await adminOf(bootstrap)
       await admin.fetchTopicOffsets('t')
-      await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition: 0, offset }] })
+      await admin.deleteTopicRecords({ topic: 't', partitions: [{ partition, offset }] })
     },
     commit: (groupId: string, offset: bigint) =>
       withCluster({ bootstrap }, (cluster) =>

@@ -106,7 +106,9 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   }
 
   /** After a signal, a feed to a cluster ends with its totals, even if a broker is silent. */
-  protected interruptible(feed: RecordFeed): RecordFeed {
+  protected interruptible<Sink>(
+    feed: (sink: Sink) => Promise<void>,
+  ): (sink: Sink) => Promise<void> {
     return (sink) =>
       abandonedSoonAfter(this.interruption.hold(), feed(sink), () =>
         this.note(

@@ -151,6 +151,33 @@ export class PartitionChooser {
     if (this.#rows.firstRows.size > 0) await this.#judgeRows(to, look)
   }
 
+  /**
+   * Whether every record of a copy keeps its partition, so that the copy can send whole batches.
+   * @param tryOut places all records, and is called only if the answer depends on their keys
+   */
+  async keepsPartitions(
+    to: Destination,
+    facts: TopicFacts,
+    tryOut: (preview: FeedPreview, placing: Placing) => Promise<boolean>,
+  ): Promise<boolean> {
+    const { copied, preview } = this.#options
+    this.#configure(to, facts)
+    if (copied === undefined || preview === undefined) return false
+    if (this.#named !== undefined)
+      return this.#named.name === 'exported' && copied.partitions <= to.partitions
+    if (to.partitions === 1) return copied.partitions === 1
+    if (this.#mayReturn !== true) return false
+    // Records without a key need no look at the topic, so its failure is left to the first record that has one.
+    this.#keys ??= await this.#lookAtKeys(to, facts, []).catch(() => undefined)
+    const allReturn =
+      this.#keys?.isWithoutKeys === true
+        ? copied.keepsPartitions === true
+        : this.#keys?.explaining.length === 0
+    if (!allReturn && !(await tryOut(preview, this.placing(facts)))) return false
+    this.#ofRest = 'exported'
+    return true
+  }
+
   /** Reads an input whose rows all go to one partition, and throws InvalidInputError if an old value of a key would come last. */
   async checkOnePartition(): Promise<void> {
     await this.#refuseHiddenValues(1)

@@ -1,5 +1,6 @@
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { isOfCluster } from '../../client/refusal.ts'
+import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { BrokerRefusedError, InvalidInputError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { PartitionChooser, type Placing } from '../append/partition-chooser.ts'
@@ -14,13 +15,14 @@ import {
   withCreation,
 } from '../append/sink.ts'
 import { isMissing } from './configure-topic.ts'
+import { type BatchFeed, copyBatches } from './copy-batches.ts'
 import { deferredSink } from './deferred-sink.ts'
 import {
   type CheckedDestination,
   type DestinationOptions,
   DestinationTopic,
 } from './destination-topic.ts'
-import { checkInput, placeInput } from './input-check.ts'
+import { checkInput, isPlacedAsInSource, placeInput } from './input-check.ts'
 import { InputSurvey } from './input-survey.ts'
 import { MovedRecords } from './moved-records.ts'
 import { TopicAppender, type TopicAppenderOptions } from './topic-appender.ts'
@@ -44,6 +46,8 @@ export interface ClusterCopyOptions
   readonly keepsEarlier?: boolean
   /** The records are sent again, and not restored, so nobody expects them to keep their partitions. */
   readonly isReplay?: boolean
+  /** The same records in their batches, which are sent instead if every record keeps its partition. */
+  readonly batches?: BatchFeed | undefined
 }
 
 /** Connects to a cluster and appends records to a topic. Throws BrokerUnreachableError, BrokerRefusedError. */
@@ -75,7 +79,7 @@ export function copyToCluster(
   feed: RecordFeed,
 ): Promise<Outcome> {
   const { topic } = target
-  const { preview, keepsEarlier = false, onNote } = options
+  const { preview, batches, keepsEarlier = false, onNote } = options
   return withCluster(target, async (cluster) => {
     const survey = new InputSurvey()
     try {
@@ -93,38 +97,58 @@ export function copyToCluster(
     let destination: DestinationTopic | undefined
     let created: Creation | undefined
     let appender: TopicAppender | undefined
-    const open = async (checked: CheckedDestination): Promise<RecordSink> => {
+    const ofBatches: PartitionTotals[] = []
+    const open = async (checked: CheckedDestination): Promise<DestinationTopic> => {
       destination = await checked.open()
       if (destination.isNew) created = await creationOf(cluster, topic)
-      const { admit } = destination
-      const opened = await openAppender(cluster, topic, { ...checks.accepted, admit })
+      return destination
+    }
+    const sinkOf = async (to: DestinationTopic): Promise<RecordSink> => {
+      const opened = await openAppender(cluster, topic, { ...checks.accepted, admit: to.admit })
       appender = opened.appender
-      return destination.guard(opened.sink)
+      return to.guard(opened.sink)
     }
     let send: () => Promise<void>
     try {
       const checked = await checks.run()
-      if (checked.isMissing && preview === undefined) {
+      if (checked.isMissing && (preview ?? batches) === undefined) {
         // The first records of a pipe show whether the topic must be created with retention off.
         send = async () => {
-          await feed(deferredSink(survey.add, async () => open(await checks.run())))
-          if (appender === undefined) await open(checked)
+          await feed(deferredSink(survey.add, async () => sinkOf(await open(await checks.run()))))
+          if (appender === undefined) await sinkOf(await open(checked))
         }
       } else {
-        const sink = await open(checked)
-        send = () => feed(sink)
+        const to = await open(checked)
+        if (batches !== undefined && (await keepsPartitions(cluster, to, options))) {
+          send = () => batches((copied) => copyBatches(cluster, to, copied, ofBatches))
+        } else {
+          const sink = await sinkOf(to)
+          send = () => feed(sink)
+        }
       }
     } catch (failure) {
       if (failure === checks.rejection) return { totals: [], failure }
       throw failure
     }
-    const outcome = await outcomeOf(send, () => appender?.totals ?? [])
+    const outcome = await outcomeOf(send, () => appender?.totals ?? ofBatches.flat())
     const { totals } = outcome
     if (totals.length > 0 && moved.note !== undefined) onNote(moved.note)
     const retention = destination?.formerRetention
     const creation = created && { ...created, ...(retention && { retention }) }
     return withCreation(outcome, topic, creation, onNote)
   })
+}
+
+async function keepsPartitions(
+  cluster: Cluster,
+  { name: topic, isNew }: DestinationTopic,
+  { chooser, partition }: TopicAppendOptions,
+): Promise<boolean> {
+  if (chooser === undefined || partition !== undefined) return false
+  const to = { topic, partitions: (await partitionsOfTopic(cluster, topic)).length }
+  return chooser.keepsPartitions(to, topicFactsOf(cluster, isNew), (preview, placing) =>
+    isPlacedAsInSource(preview, placing, to),
+  )
 }
 
 async function creationOf(cluster: Cluster, topic: string): Promise<Creation> {

@@ -321,7 +321,7 @@ function deviationText(
   return `the cluster has accepted --config ${name}=${value}, but the topic has ${actual ?? 'no such config'}`
 }
 
-export async function hasRecords(cluster: Cluster, topic: string): Promise<boolean> {
+async function hasRecords(cluster: Cluster, topic: string): Promise<boolean> {
   const listed = await listOffsets(cluster, await partitionsOfTopic(cluster, topic), [
     LOG_START,
     HIGH_WATERMARK,

@@ -2,7 +2,7 @@ import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { lowest } from '../../base/collections/highest.ts'
 import { InvalidConfigError, KafkatsError } from '../../base/errors.ts'
-import { Cluster, type ClusterOptions } from '../../client/cluster.ts'
+import { Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { listOffsets } from '../../client/list-offsets.ts'
 import type { Place } from '../../client/place.ts'
 import { unlessRefused } from '../../client/refusal.ts'
@@ -68,14 +68,17 @@ export async function openCopySource(
       keepsOrder || retentionMs < 0n
         ? 0n
         : (await firstTimestampOf(cluster, partitions)) - retentionMs / 10n
+    const compared = await (connection === undefined
+      ? compareTopics(facts, cluster, to.topic)
+      : withCluster(to, (other) => compareTopics(facts, other, to.topic)))
     return {
       sources,
       retention: { configs: facts.configs, expiresFrom },
       ends,
       compaction: described && compactionOf(described),
       ...(connection === undefined
-        ? { isDestination: topic === to.topic }
-        : { ...(await compareTopics(facts, to)), keepsPartitions: true }),
+        ? { isDestination: topic === to.topic, isLikeSource: compared.isLikeSource }
+        : { ...compared, keepsPartitions: true }),
       close: () => cluster.close(),
     }
   } catch (error) {

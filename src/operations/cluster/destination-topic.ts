@@ -6,13 +6,14 @@ import {
   RETENTION,
 } from '../../internal-topics/placement/destination-configs.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { InputRows, InputTable } from '../../records/input-table.ts'
+import type { InputTable } from '../../records/input-table.ts'
 import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
 import { HoldingSink } from '../append/holding-sink.ts'
-import { PrecedingRecords } from '../append/preceding-records.ts'
+import { PrecedingRecords, type RowTimes } from '../append/preceding-records.ts'
 import {
   type Excess,
   excessText,
+  type Extent,
   extentOf,
   isStoredUncompressed,
   RetentionError,
@@ -65,7 +66,7 @@ const MIN_LISTING_MS = 1000n
  */
 export class DestinationTopic {
   readonly #cluster: Cluster
-  readonly #name: string
+  readonly name: string
   readonly #options: DestinationOptions
   #state: TopicState
   /** Undefined until an old record is found. */
@@ -79,7 +80,7 @@ export class DestinationTopic {
     state: TopicState,
   ) {
     this.#cluster = cluster
-    this.#name = name
+    this.name = name
     this.#options = options
     this.#state = state
   }
@@ -124,29 +125,63 @@ export class DestinationTopic {
 
   /** The sink through which the records go. It throws InvalidArgumentError for records of a pipe that would not stay. */
   guard(sink: RecordSink): RecordSink {
-    let mustWait = this.#arrivalCheck()
+    const { mustWait, wait } = this.#gate(() => sink.flush())
     return new HoldingSink(sink, {
-      firstWaiting: (rows) => (mustWait(rows) ? rows.start : rows.end),
-      wait: async () => {
-        if (this.#mayFollow) {
-          // The leaders must know the earlier records of this command.
-          await sink.flush()
-          await this.#listPreceding()
-        } else {
-          this.#state = await turnRetentionOff(this.#cluster, this.#name, this.#state)
-          mustWait = this.#arrivalCheck()
-        }
-      },
+      firstWaiting: (rows) => (mustWait(extentOf(rows)) ? rows.start : rows.end),
+      wait,
     })
   }
 
+  /**
+   * Returns the check of {@link guard} and {@link admit} for batches. A broker keeps a batch for as long as its newest record, so
+   * only the largest timestamp is judged. A topic with a limit of bytes has been checked against the whole input.
+   */
+  batchGuard(
+    flush: () => Promise<void>,
+  ): (maxTimestamp: bigint, partition: number) => Promise<void> | undefined {
+    const { mustWait, wait } = this.#gate(flush)
+    // A batch stays if an older one of its partition does, so most batches need no check.
+    const oldestAdmitted: bigint[] = []
+    const check = async (time: bigint, partition: number): Promise<void> => {
+      while (mustWait({ oldestTime: time, bytes: 0 })) await wait()
+      this.admit({ timestampOf: () => time, defaultTimestamp: time }, 0, partition)
+      oldestAdmitted[partition] = time
+    }
+    return (time, partition) =>
+      time >= 0n && time < (oldestAdmitted[partition] ?? Infinity)
+        ? check(time, partition)
+        : undefined
+  }
+
+  /** `mustWait` says whether the cluster has to be asked or changed before some records are sent, and `wait` does that. */
+  #gate(flush: () => void | Promise<void>): {
+    readonly mustWait: (extent: Extent) => boolean
+    readonly wait: () => Promise<void>
+  } {
+    let check = this.#arrivalCheck()
+    return {
+      mustWait: (extent) => check(extent),
+      wait: async () => {
+        if (this.#mayFollow) {
+          // The leaders must know the earlier records of this command.
+          await flush()
+          await this.#listPreceding()
+        } else {
+          this.#state = await turnRetentionOff(this.#cluster, this.name, this.#state)
+          check = this.#arrivalCheck()
+        }
+      },
+    }
+  }
+
   /** Must see each row behind {@link guard} before it is sent. It throws InvalidArgumentError for an old one that would not stay. */
-  readonly admit: OnPlaced = (table, row, partition) => {
+  readonly admit = (table: RowTimes, row: number, partition: number | undefined): void => {
     if (this.#preceding?.isLost(table, row, partition) === true)
       throw this.#refusalOfRow('the remaining records were not sent', table, row, partition)
   }
 
-  get #configs(): ConfigProperties {
+  /** The configs of the topic, as far as they are known. */
+  get configs(): ConfigProperties {
     return knownConfigs(this.#state)
   }
 
@@ -161,7 +196,7 @@ export class DestinationTopic {
     ignored = this.#options.acceptLoss ? RETENTION : this.#state.accepted,
   ): RetentionLimits {
     const { sourceRetention, now } = this.#options
-    return new RetentionLimits(this.#configs, { ignored, partitions, sourceRetention, now })
+    return new RetentionLimits(this.configs, { ignored, partitions, sourceRetention, now })
   }
 
   async #check(isMissing: boolean): Promise<void> {
@@ -170,7 +205,7 @@ export class DestinationTopic {
     if (partitions !== undefined)
       await check(described?.effective, isMissing ? partitions : undefined)
     // A pipe may be endless.
-    const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.#configs)
+    const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.configs)
     const limits = this.#limits(hasSize ? (partitions ?? Infinity) : Infinity)
     const excess = this.#mayFollow ? limits.findTooMany(survey.bytes) : limits.findExcess(survey)
     if (excess !== undefined) throw this.#refusal('no record was sent', excess)
@@ -188,7 +223,7 @@ export class DestinationTopic {
     const { partitions: length = 0, described } = this.#state
     const { partition, now } = this.#options
     const places = Array.from({ length }, (_, index) => ({
-      topic: this.#name,
+      topic: this.name,
       partition: partition ?? index,
     }))
     const limits = this.#limits(Infinity)
@@ -200,7 +235,7 @@ export class DestinationTopic {
   }
 
   /** Returns a check of the rows that arrive, which says whether the cluster must be asked first. */
-  #arrivalCheck(): (rows: InputRows) => boolean {
+  #arrivalCheck(): (extent: Extent) => boolean {
     const { isNew, partitions = 1, formerRetention, objection, accepted } = this.#state
     const { acceptLoss, now, onNote } = this.#options
     const mayTurnOff = isNew && formerRetention === undefined && objection === undefined
@@ -214,8 +249,7 @@ export class DestinationTopic {
       isAgeAccepted ? [] : ['retention.ms'],
     )
     const listingMs = limits.marginMs / 2n + MIN_LISTING_MS
-    return (rows) => {
-      const extent = extentOf(rows)
+    return (extent) => {
       const excess = limits.findExcess(extent)
       if (excess !== undefined) {
         if (mayTurnOff) return true
@@ -226,7 +260,7 @@ export class DestinationTopic {
       if (unjudged === undefined) return false
       noted = undefined
       onNote(
-        `retention may soon delete records, because ${excessText(this.#name, this.#configs, unjudged)}`,
+        `retention may soon delete records, because ${excessText(this.name, this.configs, unjudged)}`,
       )
       return false
     }
@@ -239,26 +273,26 @@ export class DestinationTopic {
     if (described === undefined || (isNew && 'cleanup.policy' in given)) return
     const configs = described.effective
     if (sourceCompaction && !hasPolicy(configs, 'compact') && configs['retention.ms'] !== '-1')
-      onNote(`the source is compacted, but ${this.#name} deletes records by their age`)
+      onNote(`the source is compacted, but ${this.name} deletes records by their age`)
     const own = retentionIn(configs)
     const limitOf = (value = '-1'): number => (Number(value) < 0 ? Infinity : Number(value))
     for (const [name, value] of Object.entries(retentionIn(sourceRetention?.configs))) {
       if (isNew && !(name in given) && limitOf(own[name]) < limitOf(value))
         onNote(
-          `the source has ${name}=${value}, but the cluster has given ${this.#name} ${own[name]}`,
+          `the source has ${name}=${value}, but the cluster has given ${this.name} ${own[name]}`,
         )
     }
   }
 
   #refusalOfRow(
     outcome: string,
-    table: InputTable,
+    table: RowTimes,
     row: number,
     to: number | undefined,
   ): RetentionError {
     const partition = this.#options.partition ?? to ?? this.#preceding?.keeps.indexOf(false)
     const timestamp = table.timestampOf(row) ?? 0n
-    const excess = this.#limits(Infinity).excessOfOld(timestamp, `${this.#name}-${partition}`)
+    const excess = this.#limits(Infinity).excessOfOld(timestamp, `${this.name}-${partition}`)
     return this.#refusal(outcome, excess)
   }
 
@@ -272,7 +306,7 @@ export class DestinationTopic {
     ]
     if (described === undefined && !isNew)
       remedies.push('with the ACL DESCRIBE_CONFIGS, the command sees the real limit')
-    const [topic, configs] = [this.#name, this.#configs]
+    const [topic, configs] = [this.name, this.configs]
     return new RetentionError(excess, { outcome, topic, configs, remedies })
   }
 }

@@ -14,6 +14,7 @@ import {
 } from '../../storage/index.ts'
 import type { PartitionChooser, Placing } from '../append/partition-chooser.ts'
 import { DEFAULT_BATCH_BYTES } from '../append/batch-growth.ts'
+import { originFinder } from '../append/exported-rows.ts'
 import { type FeedPreview, walkFeed } from '../append/sink.ts'
 import { fitted } from './batch-size.ts'
 import type { OnPlaced } from './destination-topic.ts'
@@ -113,6 +114,30 @@ export async function placeInput(
       }
     },
   )
+}
+
+/** Whether every record of a copy would go to the partition that it comes from. The input is read up to the first that would not. */
+export async function isPlacedAsInSource(
+  preview: FeedPreview,
+  placing: Placing,
+  to: { readonly topic: string; readonly partitions: number },
+): Promise<boolean> {
+  const originOf = originFinder()
+  const moved = new Error('a record changes its partition')
+  try {
+    await placeInput(
+      preview,
+      placing,
+      { ...to, batchBytes: undefined },
+      (table, row, partition) => {
+        if (partition === undefined || partition !== originOf(table, row)?.partition) throw moved
+      },
+    )
+    return true
+  } catch (error) {
+    if (error !== moved) throw error
+    return false
+  }
 }
 
 /** Asks the checks of a leader about single records. */

@@ -1,13 +1,15 @@
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
-import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
+import type { Cluster } from '../../client/cluster.ts'
 import { unlessRefused } from '../../client/refusal.ts'
 import { createTopic, describeTopicConfigs } from '../../client/topic-admin.ts'
 import { hasPolicy } from '../../internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { retentionIn } from '../append/retention-limits.ts'
 import { maxBatchBytes } from './batch-size.ts'
-import { hasRecords, isMissing } from './configure-topic.ts'
+import { isMissing } from './configure-topic.ts'
+
+const AHEAD = 'message.timestamp.after.max.ms'
 
 /** The topic that is read. */
 export interface SourceTopic {
@@ -17,44 +19,40 @@ export interface SourceTopic {
   readonly configs: ConfigProperties | undefined
 }
 
-/** How the destination of a copy between clusters stands to its source. */
+/** How the destination of a copy from a cluster stands to its source. */
 export interface TopicComparison {
   readonly isDestination: boolean
   /** The destination is missing, and is to get so many partitions. */
   readonly newPartitions?: number | undefined
-  /** The destination is new or empty, and takes what the source takes, so the records need no check beforehand. */
+  /** The destination takes what the source takes, so the records need no check beforehand. */
   readonly isLikeSource?: boolean | undefined
 }
 
-/** Throws BrokerUnreachableError, BrokerRefusedError. It changes nothing. */
-export function compareTopics(
+/**
+ * Changes nothing. Throws BrokerUnreachableError, BrokerRefusedError.
+ * @param cluster is that of the destination, which may be the source's too
+ */
+export async function compareTopics(
   source: SourceTopic,
-  to: ClusterOptions & { readonly topic: string },
-): Promise<TopicComparison> {
-  const { partitions } = source
-  return withCluster(to, async (cluster) => {
-    if (await isMissing(cluster, to.topic)) {
-      const topic = { name: to.topic, partitions, configs: retentionIn(source.configs) }
-      const planned = await unlessRefused(createTopic(cluster, topic, { validateOnly: true }))
-      const isLikeSource = takesAllOf(source.configs, planned?.effective)
-      return { isDestination: false, newPartitions: partitions, isLikeSource }
-    }
-    const { topicId, partitions: own } = await cluster.leadersOf(to.topic)
-    return {
-      // Two addresses may lead to one cluster, and clusters from one image share their id, so the topic's id decides.
-      isDestination: topicId !== ZERO_UUID && topicId === source.topicId,
-      isLikeSource: own.length === partitions && (await isEmptyAndTakesAll(cluster, to, source)),
-    }
-  })
-}
-
-async function isEmptyAndTakesAll(
   cluster: Cluster,
-  { topic }: { readonly topic: string },
-  source: SourceTopic,
-): Promise<boolean> {
-  const described = await unlessRefused(describeTopicConfigs(cluster, topic))
-  return takesAllOf(source.configs, described?.effective) && !(await hasRecords(cluster, topic))
+  name: string,
+): Promise<TopicComparison> {
+  const { partitions, configs } = source
+  if (await isMissing(cluster, name)) {
+    const topic = { name, partitions, configs: retentionIn(configs) }
+    const planned = await unlessRefused(createTopic(cluster, topic, { validateOnly: true }))
+    // A new topic gets the compaction of its source only if all records have keys.
+    const isLikeSource =
+      takesAllOf(configs, planned?.effective) && !hasPolicy(configs ?? {}, 'compact')
+    return { isDestination: false, newPartitions: partitions, isLikeSource }
+  }
+  const { topicId } = await cluster.leadersOf(name)
+  const described = await unlessRefused(describeTopicConfigs(cluster, name))
+  return {
+    // Two addresses may lead to one cluster, and clusters from one image share their id, so the topic's id decides.
+    isDestination: topicId !== ZERO_UUID && topicId === source.topicId,
+    isLikeSource: takesAllOf(configs, described?.effective),
+  }
 }
 
 /** Whether a topic accepts and keeps every record that the source would. A config that is not known may be a limit. */
@@ -68,11 +66,10 @@ function takesAllOf(
   return (
     to['compression.type'] === 'producer' &&
     // A topic that was made compacted later may have records without a key.
-    ![source, to].some((configs) => hasPolicy(configs, 'compact')) &&
+    !hasPolicy(to, 'compact') &&
     maxBatchBytes(to) >= maxBatchBytes(source) &&
-    ['retention.ms', 'message.timestamp.after.max.ms'].every(
-      (name) => limitOf(to, name) >= limitOf(source, name),
-    ) &&
+    limitOf(to, 'retention.ms') >= limitOf(retentionIn(source), 'retention.ms') &&
+    limitOf(to, AHEAD) >= limitOf(source, AHEAD) &&
     // Records have aged since the source accepted them, and they grow when they are decompressed.
     [
       'message.timestamp.before.max.ms',

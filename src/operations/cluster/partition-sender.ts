@@ -16,6 +16,8 @@ import type { SourceBatch } from '../copy/source-batch.ts'
 
 /** Smaller batches are joined, because a request can have only one batch of a partition. */
 const JOINED_BELOW_BYTES = 4 * 1024
+/** Compressing more records again takes longer than to send their batch as it is. */
+const RECOMPRESSED_BELOW_RECORDS = 32
 /** If a batch of each open partition adds up to less, the requests cost more than encoding the records again. */
 const SMALL_REQUEST_BYTES = 64 * 1024
 const NO_PRODUCER = {
@@ -32,6 +34,8 @@ export interface SenderOptions {
   readonly size: BatchSize
   /** How many partitions are sent at the same time. */
   readonly openCount: number
+  /** The source neither reads a batch again nor reuses its memory, so the header is written in place. */
+  readonly ownsBatches?: boolean
   /** False if the cluster takes no compressed batches. */
   readonly compresses: boolean
   /** Is called for each acknowledged batch, in order. What it throws stops the partition. */
@@ -82,12 +86,14 @@ export class PartitionSender {
 
   #isWorthJoining(whole: RecordBatch): boolean {
     const { size, openCount } = this.#options
-    // Compressing again takes longer than a request, and a partition that is idle needs no larger batch.
-    const savesRequests =
-      whole.compressionType === 'none' &&
-      whole.sizeInBytes * openCount < SMALL_REQUEST_BYTES &&
-      this.#unacknowledged > 0
-    if (whole.sizeInBytes >= JOINED_BELOW_BYTES && !savesRequests) return false
+    const { sizeInBytes, count, compressionType } = whole
+    // A partition that is idle needs no larger batch.
+    const savesRequests = sizeInBytes * openCount < SMALL_REQUEST_BYTES && this.#unacknowledged > 0
+    const isSmall =
+      compressionType === 'none'
+        ? sizeInBytes < JOINED_BELOW_BYTES || savesRequests
+        : sizeInBytes < JOINED_BELOW_BYTES && count < RECOMPRESSED_BELOW_RECORDS
+    if (!isSmall) return false
     // A record that fits the topic only when it is compressed has to stay in the bytes that did fit.
     return whole.payload().length < size.maxBytes / 2
   }
@@ -97,7 +103,8 @@ export class PartitionSender {
     whole.ensureValid()
     this.flush()
     const { lastOffsetDelta, baseTimestamp, maxTimestamp, count } = whole
-    const bytes = Buffer.from(whole.buffer.subarray(0, whole.sizeInBytes))
+    const stored = whole.buffer.subarray(0, whole.sizeInBytes)
+    const bytes = this.#options.ownsBatches === true ? stored : Buffer.from(stored)
     writeRecordBatchHeader(bytes, {
       baseOffset: 0n,
       lastOffsetDelta,

@@ -2,7 +2,7 @@ import type { TopicProducer } from '../../client/topic-producer.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { type FileSystem, hasMounts } from '../../storage/index.ts'
 import type { ThroughputLimit } from '../append/throughput.ts'
-import type { SourceBatch } from '../copy/source-batch.ts'
+import type { BatchSource, SourceBatch } from '../copy/source-batch.ts'
 import type { PartitionSender } from './partition-sender.ts'
 
 /** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
@@ -13,12 +13,12 @@ const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 /** The batches of one partition of a source, and the sender of their destination. */
 export interface Transfer {
-  readonly batches: AsyncGenerator<SourceBatch, void>
+  readonly batches: BatchSource
   readonly sender: PartitionSender
 }
 
 /** Gives a batch to the sender of its partition. */
-type AddBatch = (sender: PartitionSender, batch: SourceBatch) => void | Promise<void>
+type AddBatch = (sender: PartitionSender, batch: SourceBatch) => Promise<void> | undefined
 
 /**
  * How many partitions are read at the same time. An archive or a bucket is quick only when it is read in order.
@@ -39,7 +39,7 @@ export async function sendInTurns(
   const open = new Set(waiting.splice(0, openCount))
   const add: AddBatch =
     limit === undefined
-      ? (sender, batch) => sender.add(batch)
+      ? (sender, batch) => void sender.add(batch)
       : addWhenDue(limit, () => {
           for (const { sender } of open) sender.flush()
           return topic.drain(0)
@@ -49,6 +49,7 @@ export async function sendInTurns(
       for (const each of [...open]) {
         if (await takeTurn(each, add)) continue
         open.delete(each)
+        await each.batches.close()
         const next = waiting.shift()
         if (next !== undefined) open.add(next)
       }
@@ -56,22 +57,20 @@ export async function sendInTurns(
     }
     await topic.drain(0)
   } finally {
-    for (const { batches } of open) await batches.return()
+    for (const { batches } of open) await batches.close()
   }
 }
 
 /** @returns whether the partition may have more */
 async function takeTurn({ batches, sender }: Transfer, add: AddBatch): Promise<boolean> {
-  for (let bytes = 0; bytes < TURN_BYTES;) {
-    const next = await batches.next()
-    if (next.done === true) {
-      sender.flush()
-      return false
-    }
-    await add(sender, next.value)
-    bytes += next.value.batch.sizeInBytes
-  }
-  return true
+  let bytes = 0
+  const hasMore = await batches.read((batch) => {
+    bytes += batch.batch.sizeInBytes
+    const hasRoom = bytes < TURN_BYTES
+    return add(sender, batch)?.then(() => hasRoom) ?? hasRoom
+  })
+  if (!hasMore) sender.flush()
+  return hasMore
 }
 
 /**

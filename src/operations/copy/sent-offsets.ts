@@ -12,6 +12,12 @@ export interface SentPartition {
   readonly records: number
 }
 
+/** A reader that knows by itself how far its partition was sent. */
+interface FollowedReader {
+  readonly source: PartitionName
+  readonly sent: SentPartition
+}
+
 /** The numbers of a record in a queue: the index of its reader, how many records of that came before, and its offset. */
 const LOG = 0
 const INDEX = 1
@@ -60,6 +66,7 @@ class TakenRecords {
  */
 export class SentOffsets {
   #readers: readonly LogReader[] = []
+  #batchReaders: readonly FollowedReader[] = []
   readonly #unplaced = new TakenRecords()
   readonly #unacknowledged: (TakenRecords | undefined)[] = []
 
@@ -67,6 +74,11 @@ export class SentOffsets {
   watch(readers: readonly LogReader[]): (log: number, queue: RecordQueue) => void {
     this.#readers = readers
     return (log, queue) => this.#unplaced.push(log, queue.takenCount, queue.offsetDelta)
+  }
+
+  /** A copy in whole batches has no merge, and its readers follow their own records. */
+  watchBatches(readers: readonly FollowedReader[]): void {
+    this.#batchReaders = readers
   }
 
   /** The next record goes to this partition of the destination. */
@@ -103,6 +115,7 @@ export class SentOffsets {
         records: open?.index ?? queue.takenCount,
       })
     }
+    for (const reader of this.#batchReaders) sent.set(reader.source, reader.sent)
     return sent
   }
 }

@@ -12,6 +12,16 @@ export interface SourceBatch {
   readonly records: () => Iterable<LogRecord>
 }
 
+/** Returns whether it takes another batch. */
+export type TakeBatch = (batch: SourceBatch) => boolean | Promise<boolean>
+
+/** The batches of one partition. They are pushed, because a promise for each would cost more than a batch of one record. */
+export interface BatchSource {
+  /** Gives the next batches to `take` until that returns false. Resolves to false at the end of the partition. */
+  read(take: TakeBatch): Promise<boolean>
+  close(): unknown
+}
+
 /** @param untilTimestamp does not apply to the records of a transaction, since its marker decides for all of them */
 export function sourceBatchOf(
   { batch, count, records }: SelectedBatch,

@@ -3,6 +3,7 @@ import { TopicPartition } from '../../../client/topic-partition.ts'
 import { TopicProducer } from '../../../client/topic-producer.ts'
 import { BrokerRefusedError } from '../../../base/errors.ts'
 import type { ThroughputLimit } from '../../append/throughput.ts'
+import type { BatchSource, SourceBatch } from '../../copy/source-batch.ts'
 import { BatchSize, maxBatchBytes } from '../batch-size.ts'
 import { PartitionSender } from '../partition-sender.ts'
 import { openCountOf, sendInTurns, type Transfer } from '../send-in-turns.ts'
@@ -71,9 +72,20 @@ async function sendRest(
         appended[index] = done + count
       },
     })
-    return [{ sender, batches: each.log.batches(before, onRead) }]
+    return [{ sender, batches: pushed(each.log.batches(before, onRead)) }]
   })
   await sendInTurns(topic, waiting, { openCount, limit })
+}
+
+function pushed(batches: AsyncGenerator<SourceBatch, void>): BatchSource {
+  return {
+    read: async (take) => {
+      for (let next = await batches.next(); next.done !== true; next = await batches.next())
+        if (!(await take(next.value))) return true
+      return false
+    },
+    close: () => batches.return(),
+  }
 }
 
 /** A partition has got other records than the restore has sent, so a repeated restore cannot continue there. */

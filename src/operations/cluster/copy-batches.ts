@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { highest } from '../../base/collections/highest.ts'
+import type { Cluster } from '../../client/cluster.ts'
+import { newProducer } from '../../client/producer-id.ts'
+import { partitionsOfTopic } from '../../client/topic-partition.ts'
+import { TopicProducer } from '../../client/topic-producer.ts'
+import { NO_TIMESTAMP } from '../../records/batch.ts'
+import { type PartitionTotals, totalsWith } from '../append/sink.ts'
+import type { ThroughputLimit } from '../append/throughput.ts'
+import type { BatchReader } from '../copy/batch-reader.ts'
+import type { SourceBatch, TakeBatch } from '../copy/source-batch.ts'
+import { BatchSize, maxBatchBytes } from './batch-size.ts'
+import type { DestinationTopic } from './destination-topic.ts'
+import { PartitionSender } from './partition-sender.ts'
+import { openCountOf, sendInTurns, type Transfer } from './send-in-turns.ts'
+
+/** The batches of a copy, with a reader for each partition. */
+export interface CopiedBatches {
+  readonly readers: readonly BatchReader[]
+  readonly limit: ThroughputLimit | undefined
+}
+
+/** A source of batches, as `RecordFeed` is one of records. It passes them to `send`, and ends with it. */
+export type BatchFeed = (send: (batches: CopiedBatches) => Promise<void>) => Promise<void>
+
+/**
+ * Sends the batches of each reader to the partition of the same number. After a failure it waits for the batches that were read.
+ * @param totals is filled by partition number as batches are acknowledged
+ */
+export async function copyBatches(
+  cluster: Cluster,
+  destination: DestinationTopic,
+  { readers, limit }: CopiedBatches,
+  totals: PartitionTotals[],
+): Promise<void> {
+  for (const reader of readers) await reader.findStart()
+  const { name, configs } = destination
+  const partitions = await partitionsOfTopic(cluster, name)
+  const producer = await newProducer(cluster)
+  const topic = new TopicProducer(cluster, producer !== undefined)
+  const openCount = openCountOf(readers.map(({ source }) => source.folder?.fs))
+  const size = BatchSize.within({ configs, partitions: openCount, usesPool: false })
+  const flush = (): Promise<void> => {
+    for (const { sender } of transfers) sender.flush()
+    return topic.drain(0)
+  }
+  const admit = destination.batchGuard(flush)
+  const transfers = readers.map((reader): Transfer => {
+    const { partition } = reader.source
+    const to = topic.to(partitions[partition] ?? assert.fail(`${name} lacks ${partition}`))
+    const sender = new PartitionSender(to, {
+      producer,
+      compresses: true,
+      ownsBatches: reader.source.folder === undefined,
+      maxBatchBytes: maxBatchBytes(configs),
+      size,
+      openCount,
+      onAppended: (batch) => {
+        reader.acknowledge(batch.count)
+        totals[partition] = totalsWith(totals[partition], to.name, batch)
+      },
+    })
+    const read = (take: TakeBatch): Promise<boolean> =>
+      reader.read(
+        (batch) => admit(maxTimestampOf(batch), partition)?.then(() => take(batch)) ?? take(batch),
+      )
+    return { sender, batches: { read, close: () => reader.close() } }
+  })
+  await sendInTurns(topic, transfers, { openCount, limit }).finally(flush)
+}
+
+/** Some producers leave the largest timestamp out of the header. */
+function maxTimestampOf({ whole, records }: SourceBatch): bigint {
+  let max = whole?.maxTimestamp ?? NO_TIMESTAMP
+  if (max < 0n) for (const { timestamp } of records()) max = highest(max, timestamp)
+  return max
+}

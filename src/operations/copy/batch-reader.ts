@@ -1,0 +1,141 @@
+import { REPORTED_ELSEWHERE } from '../../sources/omission.ts'
+import { consume, type ConsumeOptions } from '../../sources/read/consume.ts'
+import { openSelected } from '../../sources/read/last-matches.ts'
+import type { SourcePass } from '../../sources/read/record-pass.ts'
+import type { RecordSource, SourceSelection } from '../../sources/read/record-source.ts'
+import { countOf } from '../../sources/read/selected-records.ts'
+import type { SentPartition } from './sent-offsets.ts'
+import {
+  type BatchSource,
+  type SourceBatch,
+  sourceBatchOf,
+  type TakeBatch,
+} from './source-batch.ts'
+
+export interface BatchReaderOptions extends Pick<
+  ConsumeOptions,
+  'skipDamaged' | 'signal' | 'onNote' | 'onOmission' | 'yieldToEventLoop'
+> {
+  readonly selection: SourceSelection
+  /** Where the range of the source begins. */
+  readonly startAt: SourceSelection['startAt']
+  readonly maxRecords: number
+  /** Is called with the size of each batch that was read. */
+  readonly onRead: (bytes: number) => void
+}
+
+/** Records with consecutive offsets. */
+interface Run {
+  offset: bigint
+  count: number
+}
+
+/**
+ * Reads the selected batches of one partition for a copy whose records keep their partitions. It also follows them to their
+ * acknowledgement, so that a copy that ends early can be continued.
+ */
+export class BatchReader implements BatchSource {
+  readonly source: RecordSource
+  readonly #options: BatchReaderOptions
+  /** The records that were read and are not acknowledged, in order. */
+  readonly #runs: Run[] = []
+  #acknowledged = 0
+  /** How many more records may be read. */
+  #room: number
+  #pass: SourcePass | undefined
+  /** No selected record below this offset is left to read. Null after the last one. */
+  #nextOffset: bigint | null = 0n
+
+  constructor(source: RecordSource, options: BatchReaderOptions) {
+    this.source = source
+    this.#options = options
+    this.#room = options.maxRecords
+  }
+
+  get sent(): SentPartition {
+    const nextOffset = this.#runs[0]?.offset ?? this.#nextOffset
+    return { partition: this.source.name, nextOffset, records: this.#acknowledged }
+  }
+
+  /**
+   * Finds the offset at which a range begins, because the copy may end before this partition's turn.
+   * @throws OffsetOutOfRangeError for a start outside the log
+   */
+  async findStart(): Promise<void> {
+    const { startAt, selection } = this.#options
+    if (typeof startAt === 'bigint') {
+      const pass = await this.source.open(selection)
+      pass.close()
+      this.#nextOffset = startAt
+    } else if (startAt === 'latest' || selection.last !== undefined) {
+      this.#nextOffset = null
+      await this.#consume({ ...this.#options, ...REPORTED_ELSEWHERE }, ({ records }) => {
+        const [first] = records()
+        this.#nextOffset = first?.offset ?? null
+        return first === undefined
+      }).finally(() => this.close())
+    }
+  }
+
+  /** Leaves out the batches that have no selected record. Throws as {@link consume}. */
+  async read(take: TakeBatch): Promise<boolean> {
+    const { skipDamaged, onRead } = this.#options
+    const hasMore = await this.#consume(this.#options, (selected) => {
+      // Malformed records behind a valid checksum can be skipped only if they are found before the leader refuses them.
+      if (skipDamaged) countOf(selected.records())
+      if (this.#room === 0) return false
+      const found = firstOf(sourceBatchOf(selected), this.#room)
+      this.#room -= found.count
+      onRead(found.batch.sizeInBytes)
+      if (found.count === 0) return true
+      if (found.whole !== undefined) this.#follow(found.whole.baseOffset, found.count)
+      else for (const { offset } of found.records()) this.#follow(offset, 1)
+      const takesMore = take(found)
+      return this.#room > 0 ? takesMore : Promise.resolve(takesMore).then(() => false)
+    })
+    if (hasMore && this.#room > 0) return true
+    this.#nextOffset = null
+    return false
+  }
+
+  close(): void {
+    this.#pass?.close()
+    this.#pass = undefined
+  }
+
+  /** Counts the next records as stored in the destination. */
+  acknowledge(count: number): void {
+    this.#acknowledged += count
+    let [left, doneRuns] = [count, 0]
+    for (const run of this.#runs) {
+      const part = Math.min(left, run.count)
+      run.offset += BigInt(part)
+      run.count -= part
+      left -= part
+      if (run.count > 0) break
+      doneRuns++
+    }
+    this.#runs.splice(0, doneRuns)
+  }
+
+  #follow(offset: bigint, count: number): void {
+    const last = this.#runs.at(-1)
+    if (last !== undefined && offset === this.#nextOffset) last.count += count
+    else this.#runs.push({ offset, count })
+    this.#nextOffset = offset + BigInt(count)
+  }
+
+  /** Returns whether `take` has stopped the pass before its end. */
+  async #consume(options: BatchReaderOptions, take: ConsumeOptions['take']): Promise<boolean> {
+    this.#pass ??= await openSelected(this.source, options.selection)
+    const end = await consume(this.#pass, this.source, { ...options, take })
+    options.signal?.throwIfAborted()
+    return end === 'stopped'
+  }
+}
+
+function firstOf(found: SourceBatch, count: number): SourceBatch {
+  if (found.count <= count) return found
+  const records = [...found.records()].slice(0, count)
+  return { ...found, count, whole: undefined, records: () => records }
+}
