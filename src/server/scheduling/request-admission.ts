@@ -1,3 +1,11 @@
+/**
+ * Keeps large or expensive requests from monopolizing the event loop and the heap. Requests wait in
+ * lanes, which are the scheduler's queues (server/scheduling/lanes.ts), and their size is measured
+ * in elements, which are the items of all arrays in the body.
+ *
+ * A permit in this file is a slot of a semaphore, and has nothing to do with the storage engine's
+ * permit for recovery.
+ */
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { Semaphore } from '../../base/concurrency/semaphore.ts'
 import { isSteps, type Steps } from '../../base/concurrency/steps.ts'
@@ -30,13 +38,17 @@ interface Undecoded {
 
 /**
  * Decides when the requests of one API are decoded and handled. A small, cheap request, which is
- * nearly every request, passes straight through to its handler. The others may wait at three points:
+ * nearly every request, passes straight through to its handler. The others may wait at three
+ * points:
  *
- * 1. With more than 100 elements, in the `large` lane, while the `ElementBudget` has paused it.
- * 2. With more than 1,000 elements, for a permit.
- * 3. If the `RequestCost` says that it is more expensive than it looks, in a lane of its like.
+ * 1. A request with more than 100 elements waits in the `large` lane while the `ElementBudget` has
+ *    paused that.
+ * 2. A request with more than 1,000 elements waits for a permit.
+ * 3. A request that its `RequestCost` shows to be more expensive than it looks waits in a lane with
+ *    similar requests.
  *
- * At the first two a request waits undecoded, because its objects take many times the size of its frame.
+ * At the first two points a request waits undecoded, because its objects take many times the size
+ * of its frame.
  */
 export class RequestAdmission<Request, Response> {
   readonly #api: Api
@@ -59,7 +71,10 @@ export class RequestAdmission<Request, Response> {
     this.#permits = new Semaphore(this.#cost.waitsForOthers === true ? Infinity : PERMITS)
   }
 
-  /** Decodes the body at which `reader` stands and runs the handler, each when the request may. */
+  /**
+   * Decodes the body at `reader`'s position and runs the handler, and waits before either if the
+   * request has to.
+   */
   serve(
     reader: ProtocolReader,
     context: RequestContext,
@@ -75,12 +90,17 @@ export class RequestAdmission<Request, Response> {
     return this.#continue(request, body)
   }
 
-  /** Decodes up to 1,000 more elements. @returns undefined if the body has more */
+  /**
+   * Decodes up to 1,000 more elements. Returns the body, or undefined if it is not complete yet.
+   */
   #decodeSome({ reader, context }: Undecoded): Request | undefined {
     return reader.readSome(this.#message.read, context.apiVersion)
   }
 
-  /** The connection chose the lane by the frame's size; this corrects it. @returns whether the request is large */
+  /**
+   * Corrects the lane, which the connection chose by the frame's size, by the number of elements.
+   * Returns whether the request is large.
+   */
   #chooseLaneBySize({ reader, context, maxElements }: Undecoded, body?: Request): boolean {
     const { schedule } = context
     const implied = body === undefined ? 0 : (this.#cost.impliedElements?.(body) ?? 0)
@@ -119,7 +139,10 @@ export class RequestAdmission<Request, Response> {
       .finally(release)
   }
 
-  /** @returns the function that releases the permit, unless the request has done so earlier */
+  /**
+   * Attaches an acquired permit to the request, and returns a function that releases it unless the
+   * request has already done so.
+   */
   #holdPermit({ connection, schedule }: RequestContext): () => void {
     let isHeld = true
     const release = (): void => {
@@ -143,7 +166,10 @@ export class RequestAdmission<Request, Response> {
     }
   }
 
-  /** Runs the hook and then the handler. The elements of a large request count until it has its reply. */
+  /**
+   * Runs the hook and then the handler. The elements of a large request count against the
+   * `ElementBudget` until its reply is ready.
+   */
   #decoded(
     { reader, context, onRequest, maxElements }: Undecoded,
     body: Request,
@@ -170,7 +196,10 @@ export class RequestAdmission<Request, Response> {
     return this.#handle(body, context)
   }
 
-  /** @returns whether the request has moved, because it costs more than its size suggests */
+  /**
+   * Moves the request to another lane if it costs more than its size suggests, and returns whether
+   * it has moved.
+   */
   #chooseLaneByCost(body: Request, elements: number, context: RequestContext): boolean {
     const { schedule, apiVersion, requestBytes } = context
     const { listsAll, takesLong, responseBytes, waitsForOthers } = this.#cost

@@ -4,12 +4,18 @@ import type { Standing } from '../memory/request-memory-pool.ts'
 import type { Lane } from '../../base/concurrency/scheduler.ts'
 import { requestLane } from './lanes.ts'
 
-/** A produce request that holds its frame for longer marks its connection as slow. */
+/**
+ * A produce request that holds its frame's memory for longer than this marks its connection as
+ * slow.
+ */
 const SLOW_FRAME_MS = 1000
 /** How long a connection then counts as slow, even if later requests are quick. */
 const SLOW_STANDING_MS = 10_000
 
-/** A client that closes its side sooner than this after a request may just have nothing more to send. */
+/**
+ * How long a query must have waited before a close counts as a timeout. A client that closes its
+ * side sooner may just have nothing more to send.
+ */
 const PATIENCE_MS = 1000
 /** The keys of the APIs that change nothing and may have long responses. */
 const QUERIES: ReadonlySet<number> = new Set(
@@ -18,16 +24,23 @@ const QUERIES: ReadonlySet<number> = new Set(
     .map(({ key }) => key),
 )
 
-/** Predicts the cost of a connection's next request from its earlier ones. */
+/**
+ * Predicts the cost of a connection's next request from its earlier ones. The prediction chooses
+ * the request's lane, which is the scheduler's queue in which it waits
+ * (server/scheduling/lanes.ts), and the reserve of the request memory pool that it may use.
+ */
 export class RequestHistory {
   /**
    * The recent size of the responses of each API. It follows a larger response at once, and halves
    * with each smaller one. An unknown API key closes the connection, so the map stays small.
    */
   readonly #responseBytes = new Map<number, number>()
-  /** Since when a produce request has held its frame, if one does. */
+  /** The time since which a produce request has held its frame; undefined if none does. */
   #producesSince: number | undefined
-  /** Since when one of the {@link QUERIES} has waited for its response, if one does. */
+  /**
+   * The time since which one of the {@link QUERIES} has waited for its response; undefined if none
+   * does.
+   */
   #querySince: number | undefined
   #impliedBytes = 0
   #slowUntil = -Infinity
@@ -52,7 +65,10 @@ export class RequestHistory {
     return requestLane(apiKey, Math.max(frameBytes, before ?? 0), before === undefined)
   }
 
-  /** Tells the request memory pool which reserve the next frame may use. */
+  /**
+   * Returns the connection's standing for an API, from which the request memory pool decides which
+   * reserve the next frame may use.
+   */
   standingOf(apiKey: number): Standing {
     if (apiKey === APIS.Produce.key && performance.now() < this.#slowUntil) return 'slow'
     return this.#responseBytes.has(apiKey) ? 'known' : 'new'

@@ -3,9 +3,13 @@ import type { Lane, Work } from '../../base/concurrency/scheduler.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 
 /**
- * One request's place in the scheduler: the lane in which it waits whenever it has to give way, and
- * the permit that it holds if it is large. Most handlers never touch it. They return steps, and
- * `serveApi` runs those here.
+ * One request's place in the scheduler. It holds the lane (the queue, see
+ * server/scheduling/lanes.ts) in which the request waits whenever it has to give way to other work.
+ * For a very large request it also holds the permit, which is one of the slots that limit how many
+ * such requests of an API run at once.
+ *
+ * Most handlers never use this class. They return a generator, which `serveApi` runs with
+ * {@link run}.
  */
 export class RequestSchedule {
   #lane: Lane
@@ -19,17 +23,19 @@ export class RequestSchedule {
     return this.#lane
   }
 
-  /** From now on the request waits in `lane`. */
+  /** Makes the request wait in `lane` from here on. */
   moveTo(lane: Lane): void {
     this.#lane = lane
   }
 
-  /** Runs steps in time slices. Returns a promise only if they do not finish in the first one. */
+  /**
+   * Runs a generator in time slices. Returns a promise only if it does not finish in the first one.
+   */
   run<Result>(steps: Steps<Result | Promise<Result>>): Result | Promise<Result> {
     return runSteps(this, steps)
   }
 
-  /** Runs `work` in a later turn, so that it has a whole time slice. */
+  /** Runs `work` in a later turn of the event loop, so that it has a whole time slice. */
   runLater<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     return inLaterTurn(this, work)
   }

@@ -2,8 +2,8 @@ import { FairQueue } from '../../base/collections/queues.ts'
 import type { Work } from '../../base/concurrency/scheduler.ts'
 
 /**
- * Lets several owners share one place in a lane by taking turns, so that the backlog of one does
- * not delay the others.
+ * Lets several owners take turns at one place in a lane, which is a queue of the scheduler
+ * (server/scheduling/lanes.ts). The backlog of one owner then does not delay the others.
  */
 export class RoundRobin {
   readonly #queueUp: (work: Work) => void

@@ -1,7 +1,11 @@
+/** The duration above which a read counts as slow. */
 const SLOW_MS = 1
 /** A slow read adds this much to the score of its log, and a fast read subtracts 1. */
 const SLOW_SCORE = 10
-/** It takes three slow reads to mark a log, because a garbage collection can make any one read slow. */
+/**
+ * The score from which a log counts as slow. That takes three slow reads, because a garbage
+ * collection can make any one read slow.
+ */
 const SLOW_FROM = 2.5 * SLOW_SCORE
 const MAX_SCORE = 5 * SLOW_SCORE
 

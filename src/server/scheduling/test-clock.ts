@@ -1,3 +1,4 @@
+/** Adapts the broker to tests that control time, with the `clock` option or with a faked `Date`. */
 import { fakedDateMs, wallClockMs } from '../../base/platform/timers.ts'
 import type { ClockSkew } from '../../storage/index.ts'
 import { type Clock, SYSTEM_CLOCK } from './clock.ts'
@@ -27,8 +28,9 @@ export function withPromptTimers(clock: Clock): Clock {
 }
 
 /**
- * How far a test has moved the time with which records are stamped: clients in its process go by a faked `Date`, and the
- * coordinators by its clock. Undefined if it has neither.
+ * Returns how far a test has moved the time of record timestamps away from the real time. Clients
+ * in the test's process use a faked `Date`, and the coordinators use the test's clock. Returns
+ * undefined if the test has neither.
  */
 export function clockSkewOf(clock: Clock | undefined): ClockSkew | undefined {
   const faked = fakedDateMs()

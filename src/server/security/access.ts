@@ -1,6 +1,7 @@
 /**
- * Decides whether a broker may start with the access that it would give. A setting that keeps people out either holds, or the start
- * is refused, whether a flag, an option, a config file or the metadata log has it.
+ * Decides whether a broker may start with the access that it would give to clients. A setting that
+ * restricts access is either enforced, or the start is refused. That holds whether the setting
+ * comes from a flag, an option, a config file or the metadata log.
  */
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import { isLoopback } from '../../base/platform/loopback.ts'
@@ -13,32 +14,40 @@ import { findUnenforced } from './unenforced-configs.ts'
 
 const EVERY_ADDRESS: readonly string[] = ['0.0.0.0', '::', '']
 
-/** Whether a listener is bound to all addresses of this machine. Nobody can connect to such an address. */
+/**
+ * Whether a host is the wildcard that binds all addresses of this machine. No client can connect to
+ * such an address.
+ */
 export function isEveryAddress(host: string): boolean {
   return EVERY_ADDRESS.includes(host)
 }
 
 export interface AccessOptions extends Pick<BrokerOptions, 'allowAnonymous'> {
-  /** The configs of a config file that the broker has no use for. */
+  /** The configs in a config file that the broker does not support. */
   readonly unservedConfig?: ReadonlyMap<string, string> | undefined
 }
 
-/** What the metadata log says about access. */
+/** The access settings in the metadata log. */
 export interface StoredAccess {
   /** The dynamic configs of the broker. */
   readonly configs?: ReadonlyMap<string, string> | undefined
-  /** How many ACLs only `authorizer.class.name` would enforce. */
+  /** The number of ACLs, which are enforced only if `authorizer.class.name` is set. */
   readonly aclCount?: number | undefined
 }
 
-/** @throws InvalidArgumentError, InvalidConfigError */
+/**
+ * Refuses a start that would ignore a restriction, expose a listener without authentication, or
+ * advertise no usable address.
+ * @throws InvalidArgumentError, InvalidConfigError
+ */
 export function checkAccess(
   listeners: readonly NamedListener[],
   config: BrokerConfig,
   { allowAnonymous = false, unservedConfig }: AccessOptions,
   { configs, aclCount = 0 }: StoredAccess = {},
 ): void {
-  // Whoever can read the files may look at them on loopback, whatever their broker has stored.
+  // Stored restrictions are ignored on loopback without SASL, because a user who can read the files
+  // may look at them anyway.
   const isGuarded = listeners.some(
     ({ host = DEFAULT_HOST, sasl }) => !isLoopback(host) || sasl !== undefined,
   )
@@ -61,7 +70,10 @@ export function checkAccess(
   }
 }
 
-/** Checks who may use a listener if others can reach it, and where clients find it if it is bound to every address. */
+/**
+ * Checks that a listener which other machines can reach has authentication, and that one on the
+ * wildcard address has an advertised address.
+ */
 function checkListener(
   { name, host = DEFAULT_HOST, advertised, sasl }: NamedListener,
   all: readonly NamedListener[],
@@ -70,7 +82,8 @@ function checkListener(
   const address = host || 'every address'
   if (!isLoopback(host) && sasl === undefined && !allowAnonymous) {
     const listener = all.length > 1 ? ` of the listener ${name}` : ''
-    // Those users are only for the listeners that ask for SASL.
+    // If another listener has SASL, `--sasl-users` would apply only to that one, and would not
+    // help.
     const cure = all.some((each) => each.sasl !== undefined)
       ? 'put that listener on 127.0.0.1 or give it SASL, or give'
       : 'give --sasl-users FILE, or'

@@ -1,29 +1,41 @@
 import { createHash } from 'node:crypto'
 import { performance } from '../../base/platform/timers.ts'
 
+/** The period over which failed logins are counted. */
 const WINDOW_MS = 60_000
-/** Failures with one name, from one address, within a window: after them an attempt has to wait for its turn. */
+/**
+ * The number of failures of one user name from one address, within a window, after which further
+ * attempts are throttled.
+ */
 const MAX_OF_NAME = 60
-/** One of those that wait is made. A client with an old password takes a turn as often as it asks, and others get theirs. */
+/**
+ * The interval between throttled attempts. They are delayed and not refused, so that a client which
+ * retries an old password takes one turn per attempt, and other clients still get theirs.
+ */
 const TURN_MS = 1000
-/** More than these turns nobody waits: the attempt is refused. */
+/** The longest delay of a throttled attempt. An attempt that would wait longer is refused. */
 const MAX_WAIT_MS = 10_000
-/** Failures of one address after which it is refused: somebody tries many names. */
+/**
+ * The number of failures of one address, within a window, after which all its attempts are refused.
+ * That many suggest that it is trying many names.
+ */
 const MAX_OF_ADDRESS = 1000
-/** Windows that are remembered; the oldest is forgotten first. */
+/** The number of windows that each map keeps. The oldest is forgotten first. */
 const MAX_WINDOWS = 10_000
 
 interface Window {
   readonly startMs: number
   failures: number
-  /** When the next attempt that has to wait may be made. */
+  /** The earliest time of the next throttled attempt. */
   nextMs: number
 }
 
-/** Limits how often passwords can be guessed, for known and unknown names alike. */
+/** Limits how often passwords can be guessed, for known and unknown user names alike. */
 export class AuthenticationAttempts {
   readonly #now: () => number
-  /** In the order in which they began. */
+  /**
+   * The windows by address, and by address and user name, each in the order in which they began.
+   */
   readonly #ofAddresses = new Map<string, Window>()
   readonly #ofNames = new Map<string, Window>()
 
@@ -31,12 +43,15 @@ export class AuthenticationAttempts {
     this.#now = now
   }
 
-  /** Whether the address may try any name. */
+  /** Whether the address may still attempt to log in at all. */
   mayTry(address: string): boolean {
     return (this.#current(this.#ofAddresses, address)?.failures ?? 0) < MAX_OF_ADDRESS
   }
 
-  /** How long an attempt with the name has to wait; undefined if it is refused. */
+  /**
+   * Reserves a turn for an attempt with a user name, and returns how long the attempt must wait for
+   * it. Returns undefined if it is refused.
+   */
   waitMs(address: string, name: string): number | undefined {
     const window = this.#current(this.#ofNames, keyOf(address, name))
     if (window === undefined || window.failures < MAX_OF_NAME) return 0
@@ -47,14 +62,17 @@ export class AuthenticationAttempts {
     return at - now
   }
 
-  /** Those that had to wait, or were refused, do not count against the address. */
+  /**
+   * Records a failed login. Failures of a name that is already throttled do not count against the
+   * address.
+   */
   failed(address: string, name = ''): void {
     if (this.#count(this.#ofNames, keyOf(address, name)) <= MAX_OF_NAME) {
       this.#count(this.#ofAddresses, address)
     }
   }
 
-  /** @returns the failures of the window */
+  /** Counts a failure, and returns the number of failures in its window. */
   #count(windows: Map<string, Window>, key: string): number {
     const current = this.#current(windows, key)
     if (current !== undefined) return ++current.failures
@@ -71,7 +89,10 @@ export class AuthenticationAttempts {
   }
 }
 
-/** A name that fails may be as long as its token; see `long-names.ts`. */
+/**
+ * Hashes the key, because the name of a failed login may be as long as its token.
+ * server/long-names.ts explains why long keys are harmful.
+ */
 function keyOf(address: string, name: string): string {
   return createHash('sha256').update(`${address} ${name}`).digest('base64')
 }

@@ -13,34 +13,40 @@ import type { SaslExchange, SaslStep } from './sasl-exchange.ts'
 import { Users, type SaslMechanism, type SaslUser, type StoredVerifiers } from './users.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** How clients of a listener prove who they are. */
+/** The SASL settings of a listener. */
 export interface SaslOptions {
   readonly users: readonly SaslUser[]
-  /** Those that clients may choose from; all that are safe unless given. */
+  /**
+   * The mechanisms that clients may choose from. The default is all that are safe on the listener.
+   */
   readonly mechanisms?: readonly SaslMechanism[] | undefined
-  /** Allow PLAIN without TLS, although passwords can then be read on the network. */
+  /** Whether to allow PLAIN without TLS, although passwords can then be read on the network. */
   readonly allowCleartextPasswords?: boolean | undefined
   /**
-   * These come from a config file, so its other configs about logins count too.
+   * Whether these options come from a config file, so that the file's other login configs must be
+   * honoured too.
    * @internal
    */
   readonly isOfFile?: boolean | undefined
 }
 
-/** `sasl.server.max.receive.size` */
+/** The largest frame before authentication, as Kafka's `sasl.server.max.receive.size`. */
 export const UNAUTHENTICATED_FRAME_BYTES = 524_288
-/** All frames of unauthenticated clients together. */
+/** The memory limit for the frames of all unauthenticated clients together. */
 export const UNAUTHENTICATED_BUDGET_BYTES = 16_777_216
-/** `connection.failed.authentication.delay.ms` */
+/**
+ * The delay before a failure is reported, as Kafka's `connection.failed.authentication.delay.ms`.
+ */
 const FAILURE_DELAY_MS = 100
 const SIZE_BYTES = 4
-/** Larger tokens fail before any work is done. */
+/** The largest SASL token. A larger one fails before any work is done. */
 const MAX_TOKEN_BYTES = 16_384
+/** The most characters of a client's text that a log message quotes. */
 const MAX_TOLD_NAME = 64
 
 type State =
   | { readonly phase: 'handshake' }
-  /** `raw`: tokens come as bare frames, not as requests. */
+  /** If `raw` is true, tokens come as bare frames and not as requests. */
   | {
       readonly phase: 'exchange'
       readonly raw: boolean
@@ -49,7 +55,7 @@ type State =
     }
   | { readonly phase: 'done' }
 
-/** What a SaslHandshake or a SaslAuthenticate request is answered. */
+/** The fields of the response to a SASL request. */
 export interface SaslAnswer {
   readonly errorCode: number
   readonly errorMessage: string | null
@@ -58,14 +64,21 @@ export interface SaslAnswer {
 
 const NO_BYTES = Buffer.alloc(0)
 const REFUSED = { kind: 'failed', user: undefined } as const
-/** PLAIN derives a key in the threads that also sync files. One queue for all listeners leaves the other threads free. */
+/**
+ * The queue of PLAIN checks, which derive a key in the thread pool that also syncs files. One queue
+ * for all listeners leaves the other threads free.
+ */
 const PLAIN_CHECKS = new PasswordCheckQueue()
-/** Proofs cost little, and do not wait for those keys. */
+/**
+ * The queue of SCRAM checks. A proof is cheap to check, so it does not wait behind PLAIN's key
+ * derivations.
+ */
 const SCRAM_CHECKS = new PasswordCheckQueue()
 
 /**
- * The authentication of a listener; undefined if clients need not authenticate.
- * @param users see {@link Users}; `stored` are those that an administrator has made, beside those of the options
+ * Creates the authentication of a listener, or returns undefined if clients need not authenticate.
+ * @param users returns the remaining inputs of {@link Users}; `stored` are the users that an
+ * administrator has created, besides those in the options
  */
 export function authenticationOf(
   options: {
@@ -94,8 +107,9 @@ export function authenticationOf(
 }
 
 /**
- * Admits a connection's requests after its client has authenticated. Until then the client may ask for versions, name
- * a mechanism and send tokens, in frames of 512 KiB at most; what goes wrong is answered after 100 ms, and ends it.
+ * Admits a connection's requests only after its client has authenticated. Until then the client may
+ * send only ApiVersions, a SASL handshake and SASL tokens, in frames of at most 512 KiB. Any
+ * failure is answered after 100 ms, and ends the connection.
  *
  * Kafka: common/security/authenticator/SaslServerAuthenticator.java
  */
@@ -112,9 +126,9 @@ export class Authentication implements RequestGate {
   constructor(options: {
     readonly users: Users
     readonly mechanisms: readonly SaslMechanism[]
-    /** PLAIN is left out only because its passwords could be read on the network. */
+    /** Whether PLAIN is disabled only because its passwords could be read on the network. */
     readonly plainLacksTls?: boolean
-    /** Of those who have authenticated. */
+    /** The largest frame after authentication. */
     readonly maxFrameBytes: number
     readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
     readonly attempts?: AuthenticationAttempts
@@ -129,7 +143,10 @@ export class Authentication implements RequestGate {
     this.#onFailure = options.onFailure
   }
 
-  /** Answers a bare token, which follows a handshake of version 0; undefined for a request. */
+  /**
+   * Answers a bare token, which follows a handshake of version 0. Returns undefined if the frame is
+   * an ordinary request.
+   */
   token(
     frame: Buffer,
     connection: Connection,
@@ -153,7 +170,10 @@ export class Authentication implements RequestGate {
     })
   }
 
-  /** @returns the error code, after a delay if the connection ends with it */
+  /**
+   * Handles SaslHandshake, and returns its error code. The error for an unsupported mechanism,
+   * which ends the connection, is delayed.
+   */
   handshake(
     mechanism: string,
     { apiVersion, connection }: RequestContext,
@@ -177,7 +197,7 @@ export class Authentication implements RequestGate {
     return ERROR_CODES.NONE
   }
 
-  /** A token in a request. */
+  /** Handles one SASL token, as from a SaslAuthenticate request. */
   async authenticate(
     token: Buffer,
     { connection, session }: Pick<RequestContext, 'connection' | 'session'>,
@@ -208,7 +228,7 @@ export class Authentication implements RequestGate {
         await pause(FAILURE_DELAY_MS)
         return {
           errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED,
-          // The same for an unknown name and a wrong password.
+          // The message is the same for an unknown name and a wrong password.
           errorMessage:
             state.mechanism === 'PLAIN'
               ? 'Authentication failed: Invalid username or password'
@@ -230,7 +250,10 @@ export class Authentication implements RequestGate {
     return kind === 'done'
   }
 
-  /** A password is tried only if the limits allow it at that moment, and a failure is counted before the next is tried. */
+  /**
+   * Passes a token to the exchange. A password is tried only if the limits on attempts allow it at
+   * that moment, and a failure is counted before the next password is tried.
+   */
   async #step(
     { exchange, mechanism }: { readonly exchange: SaslExchange; readonly mechanism: SaslMechanism },
     token: Buffer,
@@ -252,7 +275,7 @@ export class Authentication implements RequestGate {
         return waitMs === 0 ? counted() : waitMs
       })
       if (typeof outcome !== 'number') return outcome ?? { kind: 'failed', user }
-      // The name has failed too often. It waits outside of the queue.
+      // The name has failed too often. The attempt waits outside the queue, and then queues again.
       await this.#waitForTurn(outcome)
     }
   }
@@ -274,7 +297,10 @@ export class Authentication implements RequestGate {
   }
 }
 
-/** The timers of a crowd fire together. */
+/**
+ * Sleeps, and then waits for a turn in the scheduler, because the timers of many failed logins can
+ * fire together.
+ */
 async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
   await sleep(ms, options)
   await inLaterTurn(LANES.failedLogins, () => undefined)
@@ -284,7 +310,7 @@ function addressOf({ socket }: Connection): string {
   return socket.remoteAddress ?? ''
 }
 
-/** Text from an unauthenticated client, for the log. */
+/** Quotes and shortens text from an unauthenticated client, for a log message. */
 function quoted(text: string): string {
   return JSON.stringify(text.length > MAX_TOLD_NAME ? `${text.slice(0, MAX_TOLD_NAME)}…` : text)
 }

@@ -11,18 +11,24 @@ import {
 } from '../../internal-topics/metadata/access-control-list.ts'
 import { retryIfChanged, type Steps } from '../../base/concurrency/steps.ts'
 
-/** What the client of a request may do. */
+/** The permissions of a request's client. */
 export interface Rights {
-  /** @param name of the resource; the cluster's by default */
+  /**
+   * Whether the client may perform an operation on a resource.
+   * @param name the resource's name; by default that of the cluster
+   */
   may(operation: Operation, resource: Resource, name?: string): boolean
-  /** Whether it may do so to any resource of the type; undefined if the ACLs keep changing during the search. */
+  /**
+   * Finds whether the client may perform the operation on at least one resource of the type. The
+   * result is undefined if the ACLs keep changing during the search.
+   */
   mayToAny(operation: Operation, resource: Resource): Steps<boolean | undefined>
 }
 
-/** Of everybody, at a broker without an authorizer. */
+/** The rights of a super user, and of every client of a broker without an authorizer. */
 export const ALL_RIGHTS: Rights = { may: () => true, mayToAny: () => atOnce(true) }
 
-/** The one resource of its type. */
+/** The name of the only resource of type cluster. */
 export const CLUSTER_NAME = 'kafka-cluster'
 
 /** Kafka: security/authorizer/AclEntry.java, supportedOperations */
@@ -49,7 +55,10 @@ const SUPPORTED: Readonly<Record<'cluster' | 'group' | 'topic', readonly Operati
   ],
 }
 
-/** What a client may do with a resource, as a bit set by operation. Kafka: core/server/AuthHelper.scala */
+/**
+ * Returns the operations that a client may perform on a resource, as a bit set by operation code.
+ * Kafka: core/server/AuthHelper.scala
+ */
 export function authorizedOperations(
   rights: Rights,
   resource: keyof typeof SUPPORTED,
@@ -60,13 +69,15 @@ export function authorizedOperations(
     .reduce((set, operation) => set | (1 << OPERATIONS[operation]), 0)
 }
 
-/** The same for the cluster; nothing if the client may not see it. */
+/**
+ * Returns the {@link authorizedOperations} of the cluster, or 0 if the client may not describe it.
+ */
 export function clusterOperations(rights: Rights): number {
   return rights.may('describe', 'cluster') ? authorizedOperations(rights, 'cluster') : 0
 }
 
 /**
- * Decides by the access control lists of the metadata what clients may do.
+ * Decides what clients may do, from the ACLs in the metadata.
  *
  * Kafka: metadata/authorizer/StandardAuthorizer.java
  */
@@ -77,9 +88,9 @@ export class Authorizer {
 
   constructor(options: {
     readonly list: () => AccessControlList
-    /** `super.users`, who may do everything. */
+    /** The value of `super.users`, who may do everything. */
     readonly superUsers: string
-    /** `allow.everyone.if.no.acl.found` */
+    /** The value of `allow.everyone.if.no.acl.found`. */
     readonly allowsUnlisted: boolean
   }) {
     this.#list = options.list
@@ -95,7 +106,10 @@ export class Authorizer {
     return this.#list().values()
   }
 
-  /** @param address of the client's socket */
+  /**
+   * Returns the rights of a user.
+   * @param address the remote address of the client's socket
+   */
   rightsOf(user: string, address: string | undefined): Rights {
     const principal = `User:${user}`
     if (this.#superUsers.has(principal)) return ALL_RIGHTS
@@ -105,6 +119,8 @@ export class Authorizer {
     return {
       may,
       mayToAny: (operation, resource) =>
+        // As in Kafka's `authorizeByResourceType`, an arbitrary name is tried before the ACLs are
+        // searched.
         may(operation, resource, 'hardcode')
           ? atOnce(true)
           : retryIfChanged<boolean | undefined>(
@@ -119,9 +135,10 @@ export class Authorizer {
 export const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 
 /**
- * The authorizer that `authorizer.class.name` switches on; undefined without that config.
- * @param isRequired returns one even without the config
- * @throws InvalidConfigError for a class that is not Kafka's own
+ * Returns the authorizer that `authorizer.class.name` switches on, or undefined if that config is
+ * empty.
+ * @param isRequired whether to return an authorizer even without the config
+ * @throws InvalidConfigError for any class but Kafka's StandardAuthorizer
  */
 export function configuredAuthorizer(
   config: BrokerConfig,
@@ -142,7 +159,10 @@ export function configuredAuthorizer(
   return new Authorizer({ list, superUsers: config.get('super.users'), allowsUnlisted })
 }
 
-/** @throws InvalidConfigError for one without a type */
+/**
+ * Parses `super.users`.
+ * @throws InvalidConfigError for a principal without a type, such as `User:`
+ */
 function parseSuperUsers(text: string): ReadonlySet<string> {
   const names = text.split(';').map((name) => name.trim())
   const given = names.filter((name) => name !== '')

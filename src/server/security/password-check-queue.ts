@@ -1,8 +1,14 @@
 import { LANES } from '../scheduling/lanes.ts'
 
-/** Runs checks of passwords one at a time. Addresses take turns, so a crowd delays another address by one check. */
+/**
+ * Runs password checks one at a time. Client addresses take turns, so many logins from one address
+ * delay another address by only one check.
+ */
 export class PasswordCheckQueue {
-  /** Without empty lists. The first check of the first address is running. */
+  /**
+   * The functions that start each address's queued checks. No list is empty, and the first check of
+   * the first address is the running one.
+   */
   readonly #byAddress = new Map<string, (() => void)[]>()
 
   async run<T>(address: string, check: () => Promise<T>): Promise<T> {

@@ -1,7 +1,8 @@
 import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
 /**
- * PLAIN: one token with the name and the password as they are.
+ * The server's side of SASL PLAIN, in which the client sends one token with its name and its
+ * password in clear text.
  *
  * RFC 4616. Kafka: common/security/plain/internals/PlainSaslServer.java
  */
@@ -13,7 +14,7 @@ export class PlainExchange implements SaslExchange {
   }
 
   nameTried(token: Buffer): string {
-    // A part of a string keeps the whole.
+    // The name is copied, because a V8 substring would keep the whole token alive.
     return Buffer.from(token.toString('utf8').split('\0', 2)[1] ?? '').toString()
   }
 

@@ -1,4 +1,7 @@
-/** How the connections of a listener are protected, by Kafka's numbers. Kafka: common/security/auth/SecurityProtocol.java */
+/**
+ * The security protocols of listeners, with Kafka's ids. Kafka:
+ * common/security/auth/SecurityProtocol.java
+ */
 export const SECURITY_PROTOCOLS = {
   PLAINTEXT: 0,
   SSL: 1,
@@ -8,7 +11,7 @@ export const SECURITY_PROTOCOLS = {
 
 export type SecurityProtocol = keyof typeof SECURITY_PROTOCOLS
 
-/** The protocol of a listener with or without a certificate and logins. */
+/** Returns a listener's security protocol, from whether it has TLS and SASL options. */
 export function securityProtocolOf(listener: {
   readonly tls?: unknown
   readonly sasl?: unknown

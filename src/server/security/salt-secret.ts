@@ -8,8 +8,10 @@ import { isSystemError } from '../../base/platform/system-errors.ts'
 const SECRET_BYTES = 32
 
 /**
- * The secret from which the salts of names without a verifier are derived. It is kept in the log directory, because a salt that changed
- * at a restart would show that the name has no verifier. If the root cannot be written, it lasts as long as the process.
+ * Reads or creates the secret from which the SCRAM salts of user names without a stored verifier
+ * are derived. It is kept in the log directory, because a salt that changed at a restart would
+ * reveal that the name has no verifier. If the log directory cannot be written, the secret lasts
+ * only as long as the process.
  */
 export function saltSecret(root: string, { readOnly }: { readonly readOnly: boolean }): Buffer {
   const path = join(root, SALT_SECRET_NAME)

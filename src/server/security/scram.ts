@@ -1,10 +1,14 @@
+/**
+ * The server's side of SCRAM: computing, formatting and parsing verifiers, and the exchange that
+ * authenticates a client.
+ */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import { asBuffer } from '../../base/bytes/views.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NAME_LENGTH, type SaslExchange, type SaslStep } from './sasl-exchange.ts'
 
-/** RFC 7677 and its like for SHA-512; what Kafka has. */
+/** The SCRAM mechanisms that Kafka has: that of RFC 7677, and its equivalent for SHA-512. */
 export const SCRAM_MECHANISMS = {
   'SCRAM-SHA-256': { hash: 'sha256', keyBytes: 32 },
   'SCRAM-SHA-512': { hash: 'sha512', keyBytes: 64 },
@@ -15,7 +19,10 @@ export const SCRAM_TYPES = { 'SCRAM-SHA-256': 1, 'SCRAM-SHA-512': 2 } as const
 
 export type ScramMechanism = keyof typeof SCRAM_MECHANISMS
 
-/** What a server keeps instead of a password: enough to check a password, not to log in. */
+/**
+ * The data that a server keeps instead of a password. It is enough to check a password, but not to
+ * log in.
+ */
 export interface ScramVerifier {
   readonly salt: Buffer
   readonly iterations: number
@@ -23,7 +30,7 @@ export interface ScramVerifier {
   readonly serverKey: Buffer
 }
 
-/** Clients of Kafka refuse fewer. */
+/** The lower limit on PBKDF2 iterations. Kafka's clients refuse fewer. */
 export const MIN_SCRAM_ITERATIONS = 4096
 /**
  * Upper limit on PBKDF2 iterations. The broker derives keys itself, so a higher count would cost it
@@ -48,7 +55,7 @@ export async function scramVerifier(
   return verifierOfSalted(mechanism, salted, { iterations, salt })
 }
 
-/** The verifier of a password that is salted already. */
+/** Computes the verifier from SCRAM's SaltedPassword. */
 export function verifierOfSalted(
   mechanism: ScramMechanism,
   salted: Buffer,
@@ -63,7 +70,10 @@ export function verifierOfSalted(
   }
 }
 
-/** A verifier as PostgreSQL writes it: `SCRAM-SHA-256$iterations:salt$storedKey:serverKey`, in base64. */
+/**
+ * Formats a verifier as PostgreSQL does: `SCRAM-SHA-256$iterations:salt$storedKey:serverKey`, with
+ * the salt and keys in base64.
+ */
 export function formatScramVerifier(mechanism: ScramMechanism, verifier: ScramVerifier): string {
   const { iterations } = verifier
   const [salt, storedKey, serverKey] = [verifier.salt, verifier.storedKey, verifier.serverKey].map(
@@ -77,7 +87,10 @@ const VERIFIER = new RegExp(
   `^(SCRAM-SHA-(?:256|512))\\$(\\d{1,9}):(${BASE64})\\$(${BASE64}):(${BASE64})$`,
 )
 
-/** The reverse of {@link formatScramVerifier}; undefined for what does not look like one. Throws for an invalid one. */
+/**
+ * Parses the output of {@link formatScramVerifier}. Returns undefined for text that does not have
+ * that form, and throws InvalidArgumentError for wrong key lengths or iterations.
+ */
 export function parseScramVerifier(
   text: string,
 ): { readonly mechanism: ScramMechanism; readonly verifier: ScramVerifier } | undefined {
@@ -100,25 +113,33 @@ export function parseScramVerifier(
   return { mechanism, verifier: { salt, iterations, storedKey, serverKey } }
 }
 
-// client-first: gs2 header (no channel binding, maybe an authzid), then name and nonce; nothing with `m=` before them.
+// The client-first message: a GS2 header without channel binding and with an optional authzid, then
+// the name and the nonce. A mandatory extension (`m=`) before the name is not accepted.
 const CLIENT_FIRST =
   /^(?<gs2>[ny],(?:a=(?<authzid>[^,]+))?,)(?<bare>n=(?<name>[^,]+),r=(?<nonce>[\x21-\x2b\x2d-\x7e]+)(?<extensions>(?:,[A-Za-z]+=[^,]+)*))$/
 const CLIENT_FINAL =
   /^(?<withoutProof>c=(?<binding>[A-Za-z0-9+/=]+),r=(?<nonce>[^,]+)(?:,[A-Za-z]+=[^,]+)*),p=(?<proof>[A-Za-z0-9+/=]+)$/
 
-/** The state after the client's first message. It keeps no part of that, which may be long, for a client that is not known yet. */
+/**
+ * The state after the client's first message. It keeps only hashes and copies of short fields,
+ * because the message may be long and the client is not authenticated yet.
+ */
 interface Asked {
   readonly name: string
   readonly verifier: ScramVerifier
   readonly binding: string
   readonly nonceHash: string
-  /** By the stored key and by the server's, of both first messages so far. */
+  /**
+   * The unfinished HMACs by the stored key and by the server key, over the first messages of both
+   * sides.
+   */
   readonly signatures: readonly [client: Hmac, server: Hmac]
 }
 
 /**
- * The server's side of one SCRAM exchange: a nonce and a salt for the client's first message, and for the second, which
- * proves that the client knows the password, a proof that the server knows it too. Delegation tokens are not supported.
+ * The server's side of one SCRAM exchange. It answers the client's first message with a nonce and a
+ * salt. The client's second message proves that it knows the password, and the server answers with
+ * its own proof. Delegation tokens are not supported.
  *
  * RFC 5802. Kafka: common/security/scram/internals/ScramSaslServer.java
  */
@@ -129,7 +150,10 @@ export class ScramExchange implements SaslExchange {
   #asked: Asked | undefined
   #isOver = false
 
-  /** @param verifierOf returns a verifier that no password matches for an unknown name, so that names cannot be probed */
+  /**
+   * @param verifierOf returns a user's verifier. For an unknown name it must return one that no
+   * password matches, so that names cannot be probed.
+   */
   constructor(
     mechanism: ScramMechanism,
     verifierOf: (name: string) => Promise<ScramVerifier>,
@@ -169,7 +193,7 @@ export class ScramExchange implements SaslExchange {
     const begun = (key: Buffer): Hmac =>
       createHmac(SCRAM_MECHANISMS[this.#mechanism].hash, key).update(`${bare},${answer},`)
     this.#asked = {
-      // A part of a string keeps the whole.
+      // The name is copied, because a V8 substring would keep the whole message alive.
       name: Buffer.from(name).toString(),
       verifier,
       binding: Buffer.from(gs2).toString('base64'),
@@ -182,7 +206,7 @@ export class ScramExchange implements SaslExchange {
   #final(text: string, asked: Asked): SaslStep {
     const { hash, keyBytes } = SCRAM_MECHANISMS[this.#mechanism]
     const { name, verifier, signatures } = asked
-    // Signatures can be finished once.
+    // An HMAC can be finished only once, so there is no second try.
     this.#isOver = true
     const {
       withoutProof = '',
@@ -220,7 +244,10 @@ function decodeName(text: string): string | undefined {
   return text.replaceAll('=2C', ',').replaceAll('=3D', '=')
 }
 
-/** Compares in constant time. A program may have made the verifier, so its key goes to Node as a view: see base/platform/allocation.ts. */
+/**
+ * Compares a key with a verifier's stored key in constant time. The calling program may have made
+ * the verifier, so its key is passed to Node as a view; base/platform/allocation.ts explains why.
+ */
 export function hasStoredKey(verifier: ScramVerifier, storedKey: Buffer): boolean {
   return timingSafeEqual(storedKey, asBuffer(verifier.storedKey))
 }

@@ -1,4 +1,7 @@
-/** The configs with which Kafka keeps clients out of a listener, and which kafkats cannot apply. */
+/**
+ * Detects the configs with which Kafka keeps clients out of a listener, but which kafkats cannot
+ * enforce. Ignoring one would be unsafe, so the start, or the request that sets it, is refused.
+ */
 import { InvalidConfigError } from '../../base/errors.ts'
 import { isServed } from '../config/broker-config.ts'
 import type { NamedListener } from '../pending-listener.ts'
@@ -7,27 +10,32 @@ import { apiError, type ApiError } from '../replicas/api-error.ts'
 type Configs = ReadonlyMap<string, string>
 
 interface Rule {
-  /** The values that ask for nothing but what kafkats does. */
+  /** Matches the values that ask for nothing more than kafkats does anyway. */
   readonly harmless?: RegExp
-  /** Whether Kafka would apply it to a listener. @param isOwn the name has the prefix of that listener */
+  /**
+   * Whether Kafka would apply the config to a listener.
+   * @param isOwn whether the config's name has that listener's prefix
+   */
   readonly appliesTo: (listener: NamedListener, isOwn: boolean) => boolean
-  /** What kafkats does instead. */
+  /** The behaviour of kafkats, which completes the sentence "kafkats …" in the error. */
   readonly reason: string
-  /** It decides who a client is, so users that are given to the broker take its place. */
+  /**
+   * Whether the config concerns authentication. Users given by a flag or an option then replace it.
+   */
   readonly isOfLogin?: true
 }
 
 const hasTls = ({ tls }: NamedListener): boolean => tls !== undefined
 const hasSasl = ({ sasl }: NamedListener): boolean => sasl !== undefined
 const RUNS_NO_JAVA = 'runs no classes of Java'
-/** The classes that Kafka takes by default. */
+/** Matches Kafka's built-in classes, which are the defaults. */
 const KAFKAS_OWN = /^org\.apache\.kafka\.common\.security\.(authenticator|plain|scram|ssl)\./
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries<Rule>({
     'ssl.client.auth': {
       harmless: /^(none|requested)$/i,
-      // With SASL, only the listener's own config counts.
+      // On a SASL listener, Kafka applies only the config with the listener's prefix.
       appliesTo: (listener, isOwn) => hasTls(listener) && (isOwn || !hasSasl(listener)),
       reason: 'asks clients for no certificates',
       isOfLogin: true,
@@ -74,14 +82,19 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
 const PREFIXED =
   /^listener\.name\.(?<listener>[^.]+)\.(?:(?<mechanism>[^.]+)\.(?=sasl\.))?(?<base>.*)$/
 
-/** The limits that apply to all clients. Kafka exempts those in the overrides and its own brokers, so only there 0 is of use. */
+/**
+ * The connection limits that apply to all clients. A limit of 0 is useful only in Kafka, which
+ * exempts the addresses in the overrides and its own brokers.
+ */
 const CONNECTION_LIMITS = ['max.connections', 'max.connections.per.ip'] as const
 
 /**
- * The refusal of the first config that the listeners would ignore, or with which they would take no connection.
+ * Returns an error for the first config that the listeners would ignore, or with which they would
+ * accept no connection. Returns undefined if there is none.
  *
- * @param configs.given by a flag or an option; no file says which listeners they mean, so they count for all
- * @param configs.stored the dynamic configs, which an empty value of the others overrides
+ * @param configs.given the configs from flags or options. No file says which listeners they are
+ * meant for, so they count for all.
+ * @param configs.stored the dynamic configs. An empty value in `given` or `inFile` overrides one.
  */
 export function findUnenforced(
   listeners: readonly NamedListener[],
@@ -99,7 +112,7 @@ export function findUnenforced(
   const named = (name: string, text: string): string =>
     own.get(name) === text ? name : `${name}, a dynamic config in the metadata,`
   for (const name of CONNECTION_LIMITS) {
-    // A listener takes the given limit in place of a stored 0.
+    // A listener uses the given limit in place of a stored 0.
     const text = given.get(name) ?? stored?.get(name)
     if (text === undefined || Number(text) !== 0) continue
     return new InvalidConfigError(
@@ -126,7 +139,10 @@ export function findUnenforced(
   return undefined
 }
 
-/** The answer to a client that sets such a config on a running broker. */
+/**
+ * Returns the error for a client that tries to set such a config on a running broker, or undefined
+ * if the changes are safe.
+ */
 export function unenforcedRefusal(
   listeners: readonly NamedListener[],
   changes: ReadonlyMap<string, string | undefined>,
@@ -137,6 +153,10 @@ export function unenforcedRefusal(
   return error && apiError('INVALID_CONFIG', error.message)
 }
 
+/**
+ * Whether Kafka would apply the config of this name to the listener, given its prefix and any more
+ * specific config in `all`.
+ */
 function isFor(listener: NamedListener, name: string, rule: Rule, all: Configs): boolean {
   const ownName = listener.name.toLowerCase()
   const { listener: named, mechanism } = PREFIXED.exec(name)?.groups ?? {}

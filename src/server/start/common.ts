@@ -14,9 +14,14 @@ import { storedVerifiers } from '../security/stored-verifiers.ts'
 import type { BrokerServices } from '../services.ts'
 import { clockSkewOf } from '../scheduling/test-clock.ts'
 
-/** What the start of a single node and that of a cluster's broker have in common. */
+/**
+ * The steps that the start of a single node and the start of a broker in a cluster have in common.
+ */
 
-/** @throws InvalidConfigError for an unknown or unsafe config, or an invalid value */
+/**
+ * Builds and validates the broker's settings.
+ * @throws InvalidConfigError for an unknown or unsafe config, or an invalid value
+ */
 export function brokerConfigOf(
   options: Pick<BrokerOptions, 'brokerConfig' | 'config'>,
   { isMember = false }: { readonly isMember?: boolean } = {},
@@ -28,7 +33,7 @@ export function brokerConfigOf(
   return config
 }
 
-/** How every broker opens its logs. The caller adds how the configs of topics are read. */
+/** Returns the options with which every broker opens its logs. The caller adds `configOf`. */
 export function logOptionsOf(
   config: BrokerConfig,
   { clock, onTaskFailure }: Pick<BrokerOptions, 'clock' | 'onTaskFailure'>,
@@ -43,7 +48,10 @@ export function logOptionsOf(
   }
 }
 
-/** Puts authentication, authorization and interceptors in front of the handlers of one listener. */
+/**
+ * Creates the dispatcher of one listener, with authentication, authorization and interceptors in
+ * front of the handlers.
+ */
 export function createDispatcher(
   services: BrokerServices,
   listener: Pick<BrokerOptions, 'dir' | 'onFailure' | 'sasl' | 'tls'>,

@@ -1,4 +1,7 @@
-/** What differs when a program starts a broker, and no operator reads its log. */
+/**
+ * Extra checks and reports for a broker that a program starts through the library, where no
+ * operator reads the output of `kafkats serve`.
+ */
 import { InvalidArgumentError, KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { warn } from '../../base/platform/warn.ts'
@@ -6,7 +9,10 @@ import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { unappliedOptions, type WantedTopics, warnOfUnapplied } from './unapplied-options.ts'
 
-/** A topic that was written for a cluster would silently have one replica. */
+/**
+ * Refuses an initial topic with several replicas unless `lenientReplication` is set, because the
+ * topic would silently get only one.
+ */
 export function refuseReplicas({ topics = {}, lenientReplication }: BrokerOptions): void {
   for (const [name, { replicationFactor = 1 }] of Object.entries<WantedTopics[string]>(topics)) {
     if (replicationFactor === 1 || lenientReplication === true) continue
@@ -24,7 +30,10 @@ const OPTIONS: Readonly<Record<string, string>> = {
   '--read-only': 'readOnly: true',
 }
 
-/** Puts the options in place of the flags of `serve` in the hint of a refusal. A command in quotes keeps its flags. */
+/**
+ * Replaces the flags of `serve` in an error's hint with the library's options. A quoted command
+ * keeps its flags.
+ */
 export function withOptionsInHint(error: unknown): unknown {
   if (!(error instanceof KafkatsError)) return error
   const hint = error.hint?.replace(/"[^"]*"|--[a-z-]+/g, (text) => OPTIONS[text] ?? text)
@@ -35,7 +44,10 @@ export function warnOfOffline(partition: string, reason: unknown): void {
   warn(`${partition} is offline: ${messageOf(reason)}`)
 }
 
-/** Tells the program what the start has removed, cannot serve, or has not applied. */
+/**
+ * Reports to the program, mostly as process warnings, the data that the start has removed or will
+ * soon delete, the offline partitions, and the options that had no effect.
+ */
 export function reportStart(
   {
     services,

@@ -1,4 +1,7 @@
-/** What a start tells of a directory that had logs, but no metadata log. */
+/**
+ * Builds the notes for the operator when a broker starts on a directory that has logs but no
+ * metadata log, and therefore formats it.
+ */
 import { join } from 'node:path'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import {
@@ -10,7 +13,7 @@ import {
 } from '../../storage/index.ts'
 import { isMissing } from '../topics/folders.ts'
 
-/** A sentence on a directory that has logs and is about to be formatted; none for any other. */
+/** Returns a note if the directory has logs and is about to be formatted, and otherwise none. */
 export function formatNotes(fs: FileSystem, dir: string, logs: BrokerLogs): readonly string[] {
   if (fs.exists(join(dir, META_PROPERTIES_NAME))) return []
   if (logs.logs.size + logs.offline.size === 0 && freeLogsIn(fs, dir).length === 0) return []
@@ -19,7 +22,10 @@ export function formatNotes(fs: FileSystem, dir: string, logs: BrokerLogs): read
   ]
 }
 
-/** A sentence on the partitions that are about to be created, because the topics made from the directories lack them. */
+/**
+ * Returns a note on the partitions that will be created empty, because a topic that was derived
+ * from the partition directories has gaps.
+ */
 export function addedPartitionNotes(
   topics: ReadonlyMap<string, TopicImage>,
   logs: BrokerLogs,

@@ -1,3 +1,7 @@
+/**
+ * Backs up the bytes that a broker's start is about to cut from logs, and words the operator's
+ * messages about losses and stray partitions.
+ */
 import { statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StorageIoError } from '../../base/errors.ts'
@@ -6,11 +10,12 @@ import { diskFileSystem, isOutOfSpace, keepCuts } from '../../storage/index.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
 
-/** The directory of a copy, its manifest, and the last block of each file. */
+/** The allowance per backup for its directory, its manifest, and the last block of each file. */
 const BYTES_BESIDE_A_COPY = 16 * 1024
 
 /**
- * Before anything changes: whether the disk takes the copies that {@link backUpLosses} makes.
+ * Checks, before anything is changed, that the disk has room for the copies that
+ * {@link backUpLosses} makes.
  * @throws StorageIoError if it does not
  */
 export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
@@ -19,7 +24,7 @@ export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
     if (onlyZeros) continue
     needed += BYTES_BESIDE_A_COPY
     for (const { sizeBefore = 0, keptBytes, inPlace } of changes) {
-      // A whole file gets a second name.
+      // A file that is removed entirely needs no space, because its backup is a hard link.
       if (keptBytes > 0 || inPlace) needed += sizeBefore - keptBytes
     }
   }
@@ -39,9 +44,10 @@ function noRoom(file: string, why: string, failure?: StorageIoError): StorageIoE
 }
 
 /**
- * Keeps what a start is about to take from logs, as `recover` does: under `kafkats-cut-<time>` in the partition's directory.
- * @returns the directories by the name of the partition; zeros are not kept
- * @throws StorageIoError if the disk does not take them
+ * Backs up the bytes that a start is about to remove from logs, as `recover` does, in
+ * `kafkats-cut-<time>` in the partition directory. A loss of only zeros gets no backup.
+ * @returns the backup directories, by `topic-partition`
+ * @throws StorageIoError if a backup cannot be written
  */
 export function backUpLosses(
   root: string,
@@ -63,7 +69,10 @@ export function backUpLosses(
   return kept
 }
 
-/** What a log lost, for its operator. @param backup the directory that keeps it */
+/**
+ * Describes a log's loss for the operator.
+ * @param backup the directory of its backup, if there is one
+ */
 export function lossText(loss: LogLoss, backup: string | undefined): string {
   const { name, records, logEndOffset, endOffsetBefore, cuts } = loss
   const intact = `${records} intact ${records === 1 ? 'record' : 'records'}`
@@ -83,7 +92,7 @@ function causeOf({ message, bytes }: LogLoss['cuts'][number]): string {
   return `${message}${bytes === undefined ? '' : ` (${bytes} bytes)`}`
 }
 
-/** Which records a log has lost before the start, for its operator. */
+/** Describes, for the operator, a log that had lost records before the start. */
 export function shortenedText({
   name,
   logEndOffset,
@@ -95,7 +104,7 @@ export function shortenedText({
     : `${name} ends at offset ${logEndOffset}, but ${before}: a segment may be missing`
 }
 
-/** Where a directory went that no topic claims, for its operator. */
+/** Tells the operator the new name of a partition directory that belongs to no topic. */
 export function strayText({ name, aside, why, logStartOffset, logEndOffset }: StrayFolder): string {
   const offsets =
     logEndOffset > logStartOffset ? `offsets ${logStartOffset} to ${logEndOffset - 1n}` : 'empty'

@@ -1,3 +1,8 @@
+/**
+ * Protects the content of a mirror when a broker serves its log directory. A mirror is the copy of
+ * a cluster that `kafkats mirror` keeps, and may be the only backup, so the topics and groups that
+ * it has copied must not expire.
+ */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { GroupReplay } from '../../internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics/internal-topics.ts'
@@ -6,10 +11,13 @@ import { bestEffort } from '../../base/machine-failure.ts'
 import { readMirrorState } from '../../internal-topics/placement/mirror-state.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
-/** With this config no committed offset expires. */
+/** The broker config with which no committed offset ever expires. */
 export const KEEPING_CONFIG: ConfigProperties = { 'offsets.retention.minutes': String(MAX_INT32) }
 
-/** @param keepsDeleted the mirror has what its cluster has deleted */
+/**
+ * Returns the note that tells the operator how a mirror is served.
+ * @param keepsDeleted whether the mirror keeps data that its cluster has deleted
+ */
 export function mirrorNote(keepsDeleted: boolean): string {
   const kept = keepsDeleted
     ? 'this mirror keeps what its cluster has deleted, so the topics and groups that it has copied do not expire, are not compacted, and cannot be deleted'
@@ -17,13 +25,19 @@ export function mirrorNote(keepsDeleted: boolean): string {
   return `${kept}; other topics expire only by their own configs; "kafkats adopt" makes a copy for an ordinary broker`
 }
 
-/** What a mirror has copied, and may have the only copy of. What clients add while it is served is theirs. */
+/**
+ * The topics and groups that a mirror has copied, and may have the only copy of. Those that clients
+ * add while it is served are not included.
+ */
 export interface MirroredContent {
   readonly hasTopic: (name: string) => boolean
   readonly hasGroup: (groupId: string) => boolean
 }
 
-/** Tells the topics that a mirror has copied. If it has not recorded them, as in an earlier release, all that it has count. */
+/**
+ * Returns a test for the topics that a mirror has copied. If the mirror has not recorded them, as
+ * earlier releases did not, all topics in the directory count.
+ */
 export function mirroredTopics(
   fs: FileSystem,
   root: string,
@@ -37,7 +51,10 @@ export function mirroredTopics(
   return (name) => all.has(name)
 }
 
-/** Tells the groups that have offsets in copied topics at the start. If the offsets cannot be read, all groups count. */
+/**
+ * Returns a test for the groups that have offsets in copied topics at the start. If the offsets
+ * cannot be read, all groups count.
+ */
 export function mirroredGroups(
   logs: BrokerLogs,
   image: MetadataImage,

@@ -1,3 +1,7 @@
+/**
+ * Carries out the plan for a single node's start (server/start/start-plan.ts), which was made
+ * without a lock and without changing anything.
+ */
 import { PartitionLockedError } from '../../base/errors.ts'
 import {
   LogManager,
@@ -7,19 +11,23 @@ import {
 import { ensureRoomFor, backUpLosses } from './keep.ts'
 import type { StartPlan } from './plan.ts'
 
-/** Another process wrote to the directory after the start was planned. */
+/**
+ * Thrown if another process wrote to the log directory after the start was planned. The caller may
+ * plan again.
+ */
 export class FolderChangedError extends PartitionLockedError {}
 
 export interface PlannedOpening {
   readonly logs: LogManager
-  /** Where the logs' losses are kept, by the name of the partition. */
+  /** The directories with the backups of what recovery cut, by `topic-partition`. */
   readonly kept: ReadonlyMap<string, string>
 }
 
 /**
- * Locks a log directory and opens its logs as planned.
- * @param options.disk what the plan has read from
- * @throws FolderChangedError if the plan no longer fits: nothing was changed
+ * Locks a log directory, backs up the bytes that recovery will cut, and opens the logs as planned.
+ * @param options.disk the file system through which the plan has read, which can tell whether the
+ * directory has changed since
+ * @throws LogDirChangedError if the directory has changed; this call has then changed nothing
  */
 export function openPlanned(
   root: string,
@@ -32,7 +40,8 @@ export function openPlanned(
 ): PlannedOpening {
   const { disk, backup } = options
   const losses = backup ? plan.losses : []
-  // While the directory is as it was: a refusal after the lock was taken could not leave it so.
+  // Check the space first: after the lock is taken, a refusal could not leave the directory
+  // unchanged.
   ensureRoomFor(root, losses)
   let kept: ReadonlyMap<string, string> = new Map()
   const onLocked = (): void => {

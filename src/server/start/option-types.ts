@@ -1,4 +1,7 @@
-/** The options of the broker's public functions, as `checkedOptions` takes them. */
+/**
+ * The runtime types of the options of `startBroker`, `Broker.start` and `startCluster`, against
+ * which `checkedOptions` (base/text/options.ts) validates them.
+ */
 import {
   BOOLEAN,
   checkArgument,
@@ -42,7 +45,7 @@ const CONFIGS = byName("{ 'min.insync.replicas': '2' }", (value, name) => {
 const TOPIC = objectOf(
   '{ partitions: 3 }',
   { partitions: WHOLE_NUMBER, config: CONFIGS, replicationFactor: WHOLE_NUMBER },
-  // Kafka's admin clients have these names for a new topic.
+  // Hints for the names that Kafka's admin clients use for a new topic.
   {
     configEntries: 'did you mean config?',
     numPartitions: 'did you mean partitions?',
@@ -84,7 +87,7 @@ const SASL = objectOf('{ users: [{ name, password }] }', {
   isOfFile: internal(BOOLEAN),
 } satisfies OptionTypes<SaslOptions>)
 
-/** Those that a single broker and a test cluster both have. */
+/** The options that a single broker and a test cluster both have. */
 export const SHARED_OPTION_TYPES = {
   topics: byName('{ orders: { partitions: 3 } }', (topic, name) =>
     checkArgument(topic, `the topic ${name}`, TOPIC),
@@ -103,7 +106,7 @@ export const SHARED_OPTION_TYPES = {
     expected: `true, or ${REGISTRY.expected}`,
     accepts: (value) => BOOLEAN.accepts(value) || REGISTRY.accepts(value),
     checked: (value, what) => (isPlain(value) ? checkArgument(value, what, REGISTRY) : value),
-    // The URL of another registry may have a login.
+    // A user may mistakenly pass the URL of another registry, which may contain a login.
     isSecret: true,
   },
   clock: {
@@ -127,14 +130,16 @@ export const BROKER_OPTION_TYPES: OptionTypes<BrokerOptions> = {
   onWritability: FUNCTION,
 }
 
-/** Options that other libraries have, each with what to use here. */
+/** Hints for option names that other libraries have, each saying what to use here. */
 export const OPTION_HINTS: Readonly<Record<string, string>> = {
   acls: "brokerConfig switches ACLs on, with 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'",
   brokers: 'startCluster({ brokers: 3 }) starts several brokers',
   ssl: 'did you mean tls?',
 }
 
-/** An object whose names are the user's. A value that is undefined counts as absent. */
+/**
+ * Returns the type of an object whose keys the user chooses. A value of undefined counts as absent.
+ */
 function byName(example: string, checked: (value: unknown, name: string) => unknown): OptionType {
   return {
     expected: `an object such as ${example}`,

@@ -1,3 +1,11 @@
+/**
+ * Plans a broker's writable start without changing the log directory. The start is rehearsed in a
+ * trial, which keeps all changes in memory (storage/opening/trial.ts), so that every reason to
+ * refuse it is found first.
+ *
+ * The plan says what recovery will cut, and carries a permit, which allows the real opening only
+ * those cuts (storage/opening/permit.ts). server/start/open.ts carries it out.
+ */
 import { basename, dirname, join } from 'node:path'
 import { highest } from '../../base/collections/highest.ts'
 import {
@@ -55,77 +63,92 @@ import type { PriorLosses } from './prior-losses.ts'
 import { takeInLogs } from './program-logs.ts'
 import { ensureNoneExpires } from './retention.ts'
 
-/** What a start takes away from one log. */
+/** The data that a start removes from one log. */
 export interface LogLoss extends TriedLog {
-  /** `topic-partition` */
+  /** The partition's name, `topic-partition`. */
   readonly name: string
-  /** Where it ended before, as far as that is known; at least `logEndOffset`. */
+  /** The log end offset before the loss, as far as it is known. It is at least `logEndOffset`. */
   readonly endOffsetBefore: bigint
-  /** The cuts as changes of files. */
+  /** The changes to the log's files that the cuts cause. */
   readonly changes: readonly FileChange[]
 }
 
-/** A log that had more records when the checkpoints were written than there are now, and nothing in its directory says why. */
+/**
+ * A log that ends before the offset in the checkpoints, although nothing in its directory explains
+ * why.
+ */
 export interface LogBehindCheckpoint {
-  /** `topic-partition` */
+  /** The partition's name, `topic-partition`. */
   readonly name: string
-  /** Undefined if the whole directory is gone. */
+  /** The log end offset, or undefined if the whole partition directory is gone. */
   readonly logEndOffset: bigint | undefined
   readonly endOffsetBefore: bigint
 }
 
-/** What a writable start would do. */
+/** The outcome that a writable start would have. */
 export interface StartPlan {
   readonly permit: Permit
   readonly losses: readonly LogLoss[]
-  /** These are as they are: the start takes nothing from them. */
+  /** The logs that had lost their end before the start, and from which it removes nothing more. */
   readonly shortened: readonly LogBehindCheckpoint[]
   readonly strays: readonly StrayFolder[]
-  /** Checksums that need not be computed again. */
+  /** The logs whose checksums the trial has verified, so that they need not be computed again. */
   readonly verifiedLogs: VerifiedLogs
-  /** Logs that cannot be opened. */
+  /** The logs that cannot be opened. */
   readonly offline: ReadonlyMap<string, OfflineLog>
-  /** Logs without anything to repair, which can be opened later. */
+  /** The logs that need no repair, and can be opened later. */
   readonly waiting: LogManager['waiting']
-  /** The logs themselves, if the root was closed cleanly and nothing in their directories would change. Not locked yet. */
+  /**
+   * The opened logs, if the log directory was closed cleanly and nothing in their directories would
+   * change. The directory is not locked yet.
+   */
   readonly opened?: LogManager | undefined
 }
 
 export interface StartPlanOptions {
   readonly config: BrokerConfig
-  /** What was read of the metadata log. */
+  /** The metadata log as it was read; undefined if there is none. */
   readonly metadataLog: MetadataLog | undefined
-  /** How the logs will be opened. */
+  /** The options with which the logs will be opened. */
   readonly logs: LogManagerOptions
-  /** Of metadata.version of a new directory. */
+  /** The `metadata.version` level of a new directory. */
   readonly level: number | undefined
-  /** `node.id` of a new directory. */
+  /** The `node.id` of a new directory. */
   readonly nodeId?: number | undefined
   readonly topics: Readonly<Record<string, InitialTopic>>
-  /** Start even if more is lost than kept, or retention would empty a partition. */
+  /** Whether to start even if more is lost than kept, or if retention would empty a partition. */
   readonly acceptLoss: boolean
-  /** Without `acceptLoss`, still remove the valid records that follow damage. */
+  /**
+   * Whether to remove the valid records that follow damage even without `acceptLoss`, as Kafka
+   * does.
+   */
   readonly recoversAsKafka: boolean
-  /** What the logs had lost before; undefined for an empty directory. */
+  /** The losses that the logs had before the start; undefined for an empty directory. */
   readonly prior: PriorLosses | undefined
-  /** What the plan reads from: it knows later whether the directory is still the same. */
+  /**
+   * The file system that the plan reads through. It can later tell whether the directory has
+   * changed.
+   */
   readonly disk: BeforeLockFileSystem
 }
 
 /**
- * Starts in memory, over the log directory as it is. So every reason to refuse the directory is found before anything of it
- * changes, and what the start takes away is known before it is gone.
- * @throws LossNotAcceptedError if that is more than what stays or retention would empty a partition, and what a start throws
+ * Runs the start in memory, on top of the log directory as it is. Every reason to refuse the
+ * directory is thus found before anything changes, and the data that the start removes is known
+ * before it is gone.
+ * @throws LossNotAcceptedError if more would be lost than kept or retention would empty a
+ * partition, and any error that the real start would throw
  */
 export function planStart(root: string, options: StartPlanOptions): StartPlan {
   const { disk, level, nodeId, acceptLoss, metadataLog } = options
   if (disk.exists(root)) ensureNoBroker(diskFileSystem, root)
-  // First what can be said without opening a log.
+  // The checks that need no open log come first.
   const metadata = planMetadata(root, { fs: disk, known: { log: metadataLog }, level, nodeId })
   if (!acceptLoss) ensureOwnMetadata(root, disk, metadata)
   const verifiedLogs = new VerifiedLogs()
   ensureLogStarts(root, disk)
-  // A broker's own records expire, as in Kafka. What Kafka has left may be the only copy of an old disk.
+  // Records that kafkats wrote may expire, as in Kafka. But a directory that Kafka ran last may be
+  // the only copy of an old disk.
   const mayBeBackup = !acceptLoss && wasRunByKafka(metadataLog?.state, metadata.identity.nodeId)
   const asClosed = openAsClosed(root, options, mayBeBackup)
   if (asClosed !== undefined) {
@@ -149,7 +172,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
       if (found.has(name) || endOffsetBefore === 0n) continue
       shortened.push({ name, logEndOffset: undefined, endOffsetBefore })
     }
-    // Nobody loses a topic that they have deleted.
+    // The stray directories of topics that the user has deleted are no loss.
     const removed = metadataLog?.state.removedTopics
     const unclaimed = strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
     if (!acceptLoss) ensureNoneEmptied(root, losses)
@@ -164,7 +187,10 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   }
 }
 
-/** What recovery would take from the logs of a directory, for a broker whose metadata is elsewhere. Changes nothing. */
+/**
+ * Finds what recovery would remove from the logs of a directory, for a broker in a cluster, whose
+ * metadata is elsewhere. Changes nothing.
+ */
 export function planRecovery(
   root: string,
   options: LogManagerOptions,
@@ -199,7 +225,10 @@ function evidenceOf(
   return { lostOffsets: () => prior?.needingConsent(unserved) ?? [] }
 }
 
-/** Throws LossNotAcceptedError, with the ways on of a broker. */
+/**
+ * Returns the permit for the cuts in a trial's result.
+ * @throws LossNotAcceptedError, with advice that fits a broker, if the user has not accepted them
+ */
 export function permitOfStart(
   root: string,
   result: TrialResult,
@@ -232,7 +261,8 @@ function withoutLosses(
 }
 
 /**
- * Without its log start a log would show records that were deleted. A broker does not start with the file either.
+ * Refuses a damaged `log-start-offset-checkpoint`, because a log without its start offset would
+ * serve records that were deleted. Kafka does not start with such a file either.
  * @throws CorruptCheckpointError
  */
 function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
@@ -249,8 +279,9 @@ function ensureLogStarts(root: string, disk: BeforeLockFileSystem): void {
 }
 
 /**
- * A broker of a cluster has its identity and its partitions, and its controllers have the metadata. Alone it would begin a cluster of
- * its own, and could not come back.
+ * Refuses a directory that has an identity and partitions but no metadata log, as that of a broker
+ * in a cluster does. Started alone, it would begin a cluster of its own, and could not rejoin the
+ * original one.
  * @throws InvalidArgumentError
  */
 function ensureOwnMetadata(
@@ -259,7 +290,7 @@ function ensureOwnMetadata(
   { found, writesIdentity, identity }: MetadataPlan,
 ): void {
   if (found !== undefined || writesIdentity) return
-  // A first start that has failed may have left the directory of the metadata log, and nothing in it.
+  // A failed first start may have left an empty directory for the metadata log.
   if (partitionFoldersIn(disk, root).every((name) => name === METADATA_FOLDER)) return
   throw new InvalidArgumentError(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
@@ -271,7 +302,8 @@ function ensureOwnMetadata(
 }
 
 /**
- * Opens the logs of a root that was closed cleanly, for good: they need no second opening.
+ * The fast path for a log directory that was closed cleanly: opens its logs for real, so that they
+ * need no second opening after the plan.
  * @returns undefined if a start would change more than the metadata log
  */
 function openAsClosed(
@@ -298,7 +330,9 @@ function openAsClosed(
   return permit && { opened, permit }
 }
 
-/** How far the logs reached according to the checkpoints, by the name of the partition. */
+/**
+ * Returns the offset that each log had reached according to the checkpoints, by `topic-partition`.
+ */
 export function notedEnds(root: string, disk: FileSystem): ReadonlyMap<string, bigint> {
   return new Map([
     ...readRootCheckpoint(disk, root, REPLICATION_OFFSET_CHECKPOINT_NAME),
@@ -310,7 +344,10 @@ function nameOf({ topic, partition }: TopicPartition): string {
   return partitionFolderName(topic, partition)
 }
 
-/** @param ends what the checkpoints say, by the name of the partition */
+/**
+ * Returns the open logs that end before their checkpointed offsets.
+ * @param ends the result of {@link checkpointedEnds}
+ */
 export function shortenedLogs(
   logs: Pick<LogManager, 'opened'>,
   ends: ReadonlyMap<string, bigint>,
@@ -322,7 +359,11 @@ export function shortenedLogs(
   })
 }
 
-/** What the start does once the logs are open: the metadata log, the directories without a topic and the first topics. */
+/**
+ * Rehearses the steps that follow the opening of the logs: it opens the metadata log, finds the
+ * directories that belong to no topic, and creates the initial topics. Returns those stray
+ * directories.
+ */
 function planTopics(
   logs: LogManager,
   { fs, permit }: Permitted,
@@ -353,7 +394,8 @@ function planTopics(
 }
 
 /**
- * A log whose noted start lies beyond its end loses everything. If it was flushed, the note is wrong.
+ * Refuses a start that would empty a log because its checkpointed start offset lies beyond its end.
+ * If the log was flushed, it is the checkpoint that is wrong.
  * @throws LossNotAcceptedError
  */
 function ensureNoneEmptied(root: string, losses: readonly LogLoss[]): void {
@@ -374,7 +416,10 @@ function salvageAdvice(root: string): Advice {
   return advice`${kafkats('recover', { dirs: [root], flags: ['--salvage', 'DIR'] })} copies what can be read, and "kafkats serve DIR --read-only" gives it to clients`
 }
 
-/** @throws LossNotAcceptedError */
+/**
+ * Refuses a start that would remove, or rename as strays, more offsets than it keeps.
+ * @throws LossNotAcceptedError
+ */
 function ensureMoreIsKept(
   logs: LogManager,
   losses: readonly LogLoss[],
@@ -384,7 +429,8 @@ function ensureMoreIsKept(
   const removed = sum(
     losses.map(({ endOffsetBefore, logEndOffset, records }) => {
       const offsets = endOffsetBefore - logEndOffset
-      // A log whose start was beyond its end is emptied, and ends later than before.
+      // A log whose start was beyond its end is emptied, and then ends later than before, so its
+      // records are counted instead.
       return offsets > records ? offsets : BigInt(records)
     }),
   )

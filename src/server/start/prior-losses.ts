@@ -1,4 +1,7 @@
-/** What the logs of a directory had lost before a single node starts on it. No other replica could give it back. */
+/**
+ * Finds the offsets that the logs of a directory had already lost before a single node starts on
+ * it. A single node has no other replica from which to get them back.
+ */
 import { ifIntact } from '../../base/machine-failure.ts'
 import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 import type { LogManager, PlannedLoss } from '../../storage/index.ts'
@@ -7,19 +10,27 @@ import { LostOffsets } from '../replicas/lost-offsets.ts'
 export interface PriorLosses {
   /** The partitions that have lost offsets, as `topic-partition`. */
   readonly names: ReadonlySet<string>
-  /** How far those had reached that have lost their ends. An accepted loss is no longer in the checkpoints. */
+  /**
+   * The previous end offset of each log that has lost its end. It is kept here because accepting a
+   * loss removes it from the checkpoints.
+   */
   readonly ends: ReadonlyMap<string, bigint>
-  /** Which offsets they lack, a sentence each. */
+  /** Descriptions of the lost offsets, one sentence each. */
   readonly texts: readonly string[]
-  /** What else the directory has that is not served, a sentence each. */
+  /** Notes on other content of the directory that is not served, one sentence each. */
   readonly notes: readonly string[]
-  /** Those whose proof a start would remove, or which it would give to new records. */
+  /**
+   * Returns the losses that need `--accept-loss`, because a start would remove their proof or give
+   * their offsets to new records. The partitions in `unserved` are skipped.
+   */
   needingConsent(unserved: ReadonlySet<string>): readonly PlannedLoss[]
 }
 
 /**
- * Asks the toolkit, which decides for every command what is lost. It is loaded only for a directory
- * that has something in it. An accepted loss is given up at once, so that no later command asks about it.
+ * Asks sources/losses/root-losses.ts, which decides for every command which offsets are lost. That
+ * code is loaded only for a directory that is not empty, and the result is undefined otherwise.
+ * With `acceptLoss`, the proof of each loss is removed immediately, so that no later command asks
+ * about it.
  */
 export async function priorLosses(
   root: string,
@@ -42,7 +53,10 @@ export async function priorLosses(
   return { names, ends, texts: absences.map(unservedNote), notes, needingConsent }
 }
 
-/** What a read-only broker asks before a consumer passes a gap. */
+/**
+ * Returns the check that a read-only broker makes before it lets a consumer skip a gap in the
+ * offsets.
+ */
 export async function lostOffsetsIn(
   node: NodeLayout,
   onRefused: (partition: string, error: Error) => void,
@@ -51,7 +65,10 @@ export async function lostOffsetsIn(
   return new LostOffsets((dir) => lossesNeedingConsent(node, dir), onRefused)
 }
 
-/** Loads the logs that have lost offsets and checkpoints their ends, so that a start after a kill does not ask about them again. */
+/**
+ * Opens the logs that have lost offsets and checkpoints their ends, so that a start after a kill
+ * does not ask about them again.
+ */
 export function settleLosses(logs: LogManager, names: Iterable<string>): Promise<void> {
   for (const name of names) logs.logs.get(name)
   return logs.checkpoint()

@@ -9,9 +9,11 @@ import { registrationOf } from '../metadata/registration.ts'
 import { topicProperties } from '../topics/topic-manager.ts'
 
 /**
- * Makes topics of the logs without a topic id that the metadata lacks, which a program has added with `openLog`. They would become
- * strays otherwise. Retention is off for them, and the reconciliation that follows gives them their ids.
- * @returns the names of the partitions
+ * Registers, as topics, the logs that a program has added to the log directory with `openLog`. Such
+ * logs have no topic id and are not in the metadata, so they would otherwise be renamed as strays.
+ * Retention is turned off for them, and the `TopicManager.reconcile` that follows gives them their
+ * ids.
+ * @returns the names of the registered partitions
  */
 export function takeInLogs(store: MetadataStore, logs: LogManager, config: BrokerConfig): string[] {
   const { image } = store

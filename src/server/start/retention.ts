@@ -1,4 +1,7 @@
-/** Finds the partitions that the first retention check would empty, as it does with an old copy of a disk. */
+/**
+ * Finds the partitions that a broker's first retention check would empty, as happens when it starts
+ * on an old copy of a disk.
+ */
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { wallClockMs } from '../../base/platform/timers.ts'
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
@@ -6,7 +9,8 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 import { type BrokerLogs, diskFileSystem, type Log, type LogManager } from '../../storage/index.ts'
 
 /**
- * Refuses a start whose first retention check would empty a partition. It opens the logs that wait.
+ * Refuses a start whose first retention check would empty a partition. This opens all logs whose
+ * opening was deferred.
  * @throws LossNotAcceptedError
  */
 export function ensureNoneExpires({ root, logs }: Pick<LogManager, 'root' | 'logs'>): void {
@@ -23,7 +27,10 @@ export function ensureNoneExpires({ root, logs }: Pick<LogManager, 'root' | 'log
   )
 }
 
-/** Says which partitions the next retention check will empty. Of a large root only the logs count that are open by now. */
+/**
+ * Returns a note on the partitions that the next retention check will empty. In a large log
+ * directory, only the logs that are already open are checked.
+ */
 export function retentionNotes({ opened }: Pick<BrokerLogs, 'opened'>): readonly string[] {
   const names = [...emptiedLogs(opened).keys()]
   if (names.length === 0) return []
@@ -39,7 +46,10 @@ function emptiedLogs(logs: BrokerLogs['opened']): ReadonlyMap<string, Log> {
   )
 }
 
-/** The high watermark does not count, because a single node raises it to the log end. */
+/**
+ * Whether all records of a log are older than `retention.ms`. The high watermark is ignored,
+ * because a single node raises it to the log end.
+ */
 function hasExpired(log: Log, now: bigint): boolean {
   const { config, segments, logStartOffset, logEndOffset } = log
   if (!config.delete || config.retentionMs < 0n || logEndOffset === logStartOffset) return false

@@ -1,3 +1,9 @@
+/**
+ * Starts a broker that runs alone, as its own controller. The start checks the settings and the
+ * access, and plans the recovery without changing anything (server/start/plan.ts). It then locks
+ * and opens the logs and the metadata log, creates the services, binds the listeners and starts the
+ * background work. A read-only start skips the plan, and keeps its metadata in memory.
+ */
 import assert from 'node:assert/strict'
 import { statfsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -69,26 +75,35 @@ import {
 
 const UNKNOWN_TOPICS =
   "the topics' configs are unknown, so retention is off for them, and only compaction was recognized"
-/** To start over a directory that others write to. */
+/**
+ * How often the start is tried if another process writes to the directory between the plan and the
+ * lock.
+ */
 const MAX_ATTEMPTS = 3
 
-/** Where the logs are. A broker that only reads serves, in place of `dir`, all log directories of a node, which may be in a bucket or an archive. */
+/**
+ * The file system and the log directories to serve, in place of the option `dir`. A read-only
+ * broker may serve all log directories of a node, which may be in a bucket or an archive.
+ */
 export interface ServedSource {
   readonly fs: FileSystem
   readonly dirs: readonly string[]
 }
 
-/** The options of a single node, with those that only `serve` gives. */
+/** The options of a single node, including those that only `kafkats serve` sets. */
 export interface SingleNodeOptions extends BrokerOptions, AccessOptions {
-  /** Of the first listener; its security protocol by default. */
+  /** The name of the first listener. The default is its security protocol. */
   readonly listenerName?: string | undefined
-  /** The listeners after the first, each with its own security. */
+  /** The listeners after the first, each with its own security settings. */
   readonly moreListeners?: readonly NamedListener[] | undefined
-  /** After a crash the valid records that follow damage are removed as Kafka removes them, unless more would go than stay. */
+  /**
+   * Whether recovery removes the valid records that follow damage, as Kafka does, even without
+   * `acceptLoss`. The start is still refused if more would be removed than kept.
+   */
   readonly recoversAsKafka?: boolean | undefined
 }
 
-/** See `Broker.start`. */
+/** Starts the components of a single-node broker, for `Broker.start`. */
 export async function startSingleNode(
   options: SingleNodeOptions,
   source: ServedSource = { fs: diskFileSystem, dirs: [options.dir] },
@@ -123,14 +138,15 @@ async function startOnce(
   const { nodeId, releaseVersion, topics = {} } = options
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const disk = new BeforeLockFileSystem(fs)
-  // Read before the store is opened, so that logs open with their topics' settings.
+  // The metadata is read before its store is opened, so that the logs open with their topics'
+  // configs.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
   const node = new NodeLayout(dirs, { fs, stateOf: metadataLog && (() => metadataLog.state) })
   const readable = readOnly
     ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
-  // What can be read of a damaged metadata log shows whether the cluster had ACLs.
+  // The readable part of a damaged metadata log still shows whether the cluster had ACLs.
   const state =
     readable.error === undefined
       ? readable.found?.state
@@ -140,7 +156,8 @@ async function startOnce(
     await ensureFree({ host, port })
   if (registry?.port) await ensureFree({ host: options.host ?? DEFAULT_HOST, port: registry.port })
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
-  // The damaged part may have removed a permission. So the rest counts only where no ACL would let everybody in.
+  // The damaged part of a metadata log may have revoked a permission. Its readable ACLs are
+  // therefore used only if having none would let everybody in.
   const isTrusted = found !== undefined || config.boolean('allow.everyone.if.no.acl.found')
   const acls = (isTrusted ? state?.accessControl : undefined) ?? new AccessControlList()
   const authorizer = configuredAuthorizer(config, () => acls)
@@ -156,7 +173,8 @@ async function startOnce(
     readOnly,
     toEnd: (partition) => options.toEnd === true || node.isSoleInSync(partition),
     keepsTopic: hasTopic,
-    // The start settles lost offsets, and keeps a backup of what it cuts. Later, a log may lose only a torn tail.
+    // The start itself deals with lost offsets, and backs up what it cuts. A log that is opened
+    // later may lose only a torn tail.
     ignoresLostOffsets: true,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
@@ -165,7 +183,7 @@ async function startOnce(
   const prior = readOnly
     ? undefined
     : await priorLosses(options.dir, node, options.acceptLoss === true)
-  // Refuses a directory before anything of it changes.
+  // The plan refuses an unsuitable directory before anything in it changes.
   const plan = readOnly
     ? undefined
     : planStart(options.dir, {
@@ -187,7 +205,7 @@ async function startOnce(
       disk,
       backup: options.backup !== false,
     })
-  // Read before the logs, which a running broker may be appending to.
+  // The checkpoints are read before the logs, because a running broker may be appending to those.
   const ends = new Map(readOnly ? dirs.flatMap((dir) => [...notedEnds(dir, fs)]) : [])
   const logs = planned?.logs ?? openToRead(dirs, logOptions)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
@@ -232,7 +250,8 @@ async function startOnce(
     if (replicas.hasMounts) loadMountedProducers(logs.opened.values())
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
-    // As in Kafka a new partition has its leader at once: KafkaJS fails if any partition in an answer has none.
+    // As in Kafka, a new partition has a leader immediately, because KafkaJS fails if any partition
+    // in a response has none.
     const isLed = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
@@ -296,7 +315,7 @@ async function startOnce(
             })
           : undefined,
       reopenFailed: function* () {
-        // To its end also during a stop, which waits for it.
+        // The retry runs to its end even during a stop, which waits for it.
         if (store instanceof ReopeningMetadataStore && !store.isOpen)
           yield* awaitInSteps(runInBackground(store.retry()))
         if (!(logs instanceof LogManager)) return
@@ -349,7 +368,8 @@ async function startOnce(
   } catch (error) {
     try {
       metadata?.close()
-      // If only the address was taken, the next start need not recover.
+      // If only binding the address failed, close the logs cleanly, so that the next start need not
+      // recover them.
       if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
     } finally {
       logs.abandon()
@@ -358,7 +378,7 @@ async function startOnce(
   }
 }
 
-/** {@link checkAccess} for a single node. */
+/** Runs {@link checkAccess} for a single node. */
 export function checkNodeAccess(options: SingleNodeOptions, stored: StoredAccess): void {
   checkAccess(listenersOf(options, options.listenerName), brokerConfigOf(options), options, stored)
 }
@@ -395,7 +415,8 @@ async function openListeners(
 function openToRead(dirs: readonly string[], options: LogManagerOptions): BrokerLogs {
   const [only, ...others] = dirs
   if (only !== undefined && others.length === 0) return LogManager.open(resolve(only), options)
-  // Nothing is created in them and no marker is written, so neither their ids nor the broker's epoch matter.
+  // A read-only broker creates nothing and writes no marker, so neither the directory ids nor the
+  // broker epoch matter.
   return LogDirectories.open(
     dirs.map((path) => ({ path, directoryId: path })),
     options,
@@ -412,7 +433,10 @@ function freeBytesOf(dir: string): number | undefined {
   }
 }
 
-/** Whether the directory of the metadata log is there, and not that of another root at the same path. */
+/**
+ * Returns a test of whether the metadata log's directory still exists, and the log directory has
+ * not been replaced by another at the same path.
+ */
 function whileOwn(root: string): () => boolean {
   const inode = folderInode(root)
   return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))

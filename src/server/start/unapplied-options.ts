@@ -1,3 +1,4 @@
+/** Finds the options of a start that have no effect, so that the user can be told. */
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 import type { InitialTopic } from '../broker-options.ts'
 import { unusedNotes } from '../config/unused-configs.ts'
@@ -8,16 +9,16 @@ export type WantedTopics = Readonly<
 >
 type Value = number | string | undefined
 
-/** These broker configs apply only when their topic is created. */
+/** The broker configs that apply only when their internal topic is created. */
 const PARTITION_COUNTS = [
   [OFFSETS_TOPIC, 'offsets.topic.num.partitions'],
   [TRANSACTIONS_TOPIC, 'transaction.state.log.num.partitions'],
 ] as const
 
 /**
- * Names what a start has asked for in vain, one sentence each. As in Kafka, the dynamic configs and the topics in the metadata
- * log take precedence.
- * @param replicasOf gives a topic's replication factor; a single node has none to compare
+ * Returns one sentence for each option that the start did not apply. As in Kafka, the dynamic
+ * configs and the topics in the metadata log take precedence over options.
+ * @param replicasOf returns a topic's replication factor; a single node omits it
  */
 export function unappliedOptions(
   { config, metadata: { image } }: Pick<BrokerServices, 'config' | 'metadata'>,
@@ -55,7 +56,10 @@ export function unappliedOptions(
   return notes
 }
 
-/** Reports one of the {@link unappliedOptions} to a program that reads no log. */
+/**
+ * Reports one of the {@link unappliedOptions} as a process warning, for a program that uses the
+ * library.
+ */
 export function warnOfUnapplied(note: string): void {
   process.emitWarning(note, { code: 'KAFKATS_OPTION_NOT_APPLIED' })
 }

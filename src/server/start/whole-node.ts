@@ -1,3 +1,7 @@
+/**
+ * Checks that a log directory holds all of a node's data before a single node writes to it, and
+ * builds notes on the data that a broker cannot serve.
+ */
 import { join } from 'node:path'
 import { InvalidArgumentError, InvalidConfigError } from '../../base/errors.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
@@ -19,11 +23,13 @@ import {
 import { adoptNodeCommand } from '../../internal-topics/placement/adopt-hint.ts'
 
 /**
- * Refuses to write to a log directory as a node of its own unless all of the node's data is in it. A start creates the partitions
- * that the directory lacks, and Kafka does not start with a partition in two directories. It also drops the log starts of tiered
- * topics from the checkpoint.
+ * Refuses to write to a log directory as a single node unless all of the node's data is in it. A
+ * start would create the partitions that the directory lacks, and Kafka does not start with a
+ * partition in two directories. Tiered topics are refused too, because a start would drop their log
+ * start offsets from the checkpoint.
  *
- * @param acceptLoss the partitions in log directories that cannot be found are lost, and may be created empty
+ * @param acceptLoss whether the partitions in log directories that cannot be found count as lost,
+ * and may be created empty
  * @throws InvalidArgumentError, InvalidConfigError
  */
 export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: boolean): void {
@@ -58,7 +64,10 @@ export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: bool
   })
 }
 
-/** Throws InvalidArgumentError for the directory of a test cluster, on which the cluster could not start once a broker had formatted it. */
+/**
+ * Throws InvalidArgumentError for the directory of a test cluster, because the cluster could not
+ * start on it once a broker had formatted it.
+ */
 export function refuseClusterDirectory(fs: FileSystem, dir: string): void {
   const isFormatted = (name: string): boolean => fs.exists(join(dir, name, META_PROPERTIES_NAME))
   if (isFormatted('.') || !isFormatted('broker1') || !fs.exists(join(dir, 'controller'))) return
@@ -68,7 +77,10 @@ export function refuseClusterDirectory(fs: FileSystem, dir: string): void {
   })
 }
 
-/** What a broker that only reads cannot give its clients, because it is not in its log directory, one sentence each. */
+/**
+ * Returns notes on the partitions and the tiered segments that a read-only broker cannot serve
+ * because they are not in its log directories.
+ */
 export function unservedNotes(
   node: NodeLayout,
   { logs }: Pick<BrokerLogs, 'logs'>,
@@ -83,7 +95,10 @@ export function unservedNotes(
   ]
 }
 
-/** A sentence on the logs that lie between the partitions and have free names, as those of a program may; none without one. */
+/**
+ * Returns a note on the logs that are not served because they are not named like partitions, as
+ * those of a program may be. Returns no note if there are none.
+ */
 export function freeLogNotes(fs: FileSystem, dirs: readonly string[]): readonly string[] {
   const logs = dirs.flatMap((dir) => freeLogsIn(fs, dir).map((name) => join(dir, name)))
   if (logs.length === 0) return []
