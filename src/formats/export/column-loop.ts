@@ -1,3 +1,8 @@
+/**
+ * Drives the column loop: WebAssembly code (`packages/loops/json-columns.c`) that splits JSON
+ * values into the values and the definition and repetition levels of Parquet's leaf columns. It is
+ * the fast path of `TypedColumn`, which handles in TypeScript any row that the loop declines.
+ */
 import { type Loops, newLoops } from '../../base/platform/loops.ts'
 import { JsonLoop } from '../../base/text/json-loop.ts'
 import { type ColumnType, MAX_PRECISION } from '../decode/column-type.ts'
@@ -5,15 +10,21 @@ import type { JsonValue } from '../decode/json-text.ts'
 import { plainOf } from './loop-values.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
-/** A field of the schema. In a list of them, the fields inside it follow it. */
+/**
+ * A field of the schema. Fields are listed depth first, so each is followed by the fields inside
+ * it.
+ */
 export interface LoopField {
   readonly name: string
   readonly type: ColumnType
-  /** The definition level of a null. */
+  /** The definition level of a null in this field. */
   readonly depth: number
-  /** The number of lists around it. */
+  /** The number of lists that enclose the field. */
   readonly listDepth: number
-  /** These count the field and all inside it. */
+  /**
+   * The number of fields in this field's subtree, including itself. `leafCount` counts the leaves
+   * among them.
+   */
   readonly fieldCount: number
   readonly leafCount: number
   readonly leaf: LeafColumn | undefined
@@ -25,7 +36,7 @@ interface Calls {
   readonly columnsAdd: (start: number, end: number) => number
 }
 
-/** These sizes, positions and numbers are those of `packages/loops/json-columns.c`. */
+/** These sizes, positions, flags and kinds must match `packages/loops/json-columns.c`. */
 const MEMORY_BYTES = 4 * 1024 * 1024
 const FIELD_BYTES = 72
 const LEVELS_POSITION = 4
@@ -48,7 +59,10 @@ const KINDS = [
   'decimal',
   'timestamp',
 ]
-/** The loop reads these types of schemas as others, and {@link plainOf} converts them. */
+/**
+ * The column kinds that the loop reads as another kind. {@link plainValuesOf} converts their values
+ * afterwards.
+ */
 const READ_AS: Readonly<Partial<Record<ColumnType['kind'], string>>> = {
   int: 'integer',
   date: 'integer',
@@ -57,14 +71,23 @@ const READ_AS: Readonly<Partial<Record<ColumnType['kind'], string>>> = {
   bytes: 'json',
 }
 
-/** Each row takes time for each field here, but in TypeScript none for those of an absent object. */
+/**
+ * The maximum number of fields for which the loop is used. It spends time on every field for each
+ * row, whereas TypeScript skips the fields of an absent object.
+ */
 const MAX_FIELDS = 512
-/** The fields and their names come first in the memory. */
+/** The space at the start of the loop's memory for the fields and their names. */
 const SCHEMA_BYTES = 128 * 1024
-/** The room for the values of a column, and that for its levels. They go into one page. */
+/**
+ * The maximum size of a column's buffer for values, and of that for levels. It is small enough for
+ * one Parquet page.
+ */
 const MAX_ROOM_BYTES = 64 * 1024
 
-/** Instances that are not in use, because a new one costs milliseconds. A key and a value need one each. */
+/**
+ * Idle instances of the WebAssembly module, which are kept because a new one costs milliseconds.
+ * Keys and values need one each.
+ */
 const spares: Loops[] = []
 const MAX_SPARES = 2
 
@@ -79,8 +102,10 @@ function nameOf({ name }: LoopField): Buffer {
 }
 
 /**
- * Undefined where WebAssembly cannot run, and for a schema that is too large.
- * @param isTyped the JSON was decoded by a schema, and is therefore in its normal form
+ * Returns a loop for the fields, which the caller must close. Returns undefined where WebAssembly
+ * cannot run, and for a schema that is too large or has a type that the loop lacks.
+ *
+ * @param isTyped whether the JSON was decoded with a schema, and so needs no normalizing
  */
 export function findColumnLoop(
   fields: readonly LoopField[],
@@ -92,7 +117,10 @@ export function findColumnLoop(
   return loops && new ColumnLoop(loops, fields, isTyped)
 }
 
-/** Takes JSON apart in WebAssembly, where the rows stay until {@link flush} passes them to the leaves. */
+/**
+ * Splits JSON values into columns in WebAssembly. The rows stay in the module's memory until
+ * {@link flush} passes them to the leaf columns.
+ */
 export class ColumnLoop {
   hasRows = false
   readonly #fields: readonly LoopField[]
@@ -137,7 +165,10 @@ export class ColumnLoop {
     }
   }
 
-  /** Adds a value or a null. Returns how many levels its lists have caused, or -1 if it is left to TypeScript. */
+  /**
+   * Adds a row, which is null if `json` is undefined. Returns the number of levels that its lists
+   * have added, or -1 if the loop declines the row or is full.
+   */
   add(json: JsonValue | undefined): number {
     const levels = json === undefined ? this.#add(0, 0) : this.#addJson(json)
     if (levels !== -1) this.hasRows = true
@@ -164,12 +195,15 @@ export class ColumnLoop {
     }
   }
 
-  /** Leaves the memory to the next loop. */
+  /** Releases the WebAssembly instance for the next loop. */
   close(): void {
     if (spares.length < MAX_SPARES) spares.push(this.#loops)
   }
 
-  /** Lets a field begin again. Returns its address, and those of what it had. */
+  /**
+   * Empties the buffers of a field. Returns the field's address `at`, and the ranges of the values
+   * and levels that it had.
+   */
   #clear(index: number): Record<'at' | 'values' | 'valuesEnd' | 'levels' | 'levelsEnd', number> {
     const view = this.#view
     const at = this.#address + index * FIELD_BYTES

@@ -1,7 +1,10 @@
 import { columnCount, type ColumnType, MAX_COLUMNS, MAX_FIELDS } from '../decode/column-type.ts'
 import { unitName } from './time-conversion.ts'
 
-/** Parquet stores the length of a list again in each of its columns. With more than these, that can outweigh the values by far. */
+/**
+ * The number of columns above which a list gets a note. Parquet repeats the structure of a list in
+ * each of its columns, which can then far outweigh the values.
+ */
 const WIDE_LIST_COLUMNS = 1000
 
 interface Field {
@@ -9,7 +12,10 @@ interface Field {
   readonly type: ColumnType
 }
 
-/** What the user should know about the columns of decoded keys or values. */
+/**
+ * Returns the notes that `export` prints about the columns of decoded keys or values: fields that
+ * stay JSON, lists that are slow, and times whose type may surprise the user.
+ */
 export function columnNotes(root: ColumnType, part: 'key' | 'value', isParquet: boolean): string[] {
   const fields = [...fieldsOf(root, part)]
   const notes = [
@@ -43,7 +49,7 @@ function durationNotes({ path, type: { isDuration, time } }: Field, isParquet: b
   ]
 }
 
-/** Tells of fields that stay JSON because of their width. */
+/** Returns a note on the fields that stay JSON because they would need too many columns. */
 function widthNotes(fields: readonly Field[]): string[] {
   const [first, ...others] = fields.filter(({ type }) => 'isTooWide' in type)
   if (first === undefined) return []
@@ -53,7 +59,7 @@ function widthNotes(fields: readonly Field[]): string[] {
   ]
 }
 
-/** Tells of a list whose width makes the export slow. */
+/** Returns a note on the first list that has enough columns to make the export slow. */
 function wideListNotes(fields: readonly Field[], part: 'key' | 'value'): string[] {
   const list = fields.find(
     ({ type }) => type.kind === 'list' && columnCount(type) > WIDE_LIST_COLUMNS,

@@ -1,3 +1,7 @@
+/**
+ * Quotes and escapes the cells of an exported CSV or TSV file. By default it also protects text
+ * that a spreadsheet would run as a formula, by putting an apostrophe before it.
+ */
 import { isUtf8 } from 'node:buffer'
 import {
   BACKSLASH,
@@ -18,14 +22,17 @@ import {
 import type { Encoding } from '../../sources/read/record-json.ts'
 import { ByteRange } from '../../sources/read/record-view.ts'
 
-/** Between the fields of a row: a comma in csv, a tab in tsv. */
+/** The character between the cells of a row: a comma in CSV, and a tab in TSV. */
 export type Delimiter = ',' | '\t'
 
 const APOSTROPHE = 0x27
 const FIRST_NOT_ASCII = 0x80
-/** A longer text probably needs quotes, so it is not copied in the hope that it does not. */
+/**
+ * The maximum length for the fast path, which copies a text before it knows whether quotes are
+ * needed. A longer text probably needs them.
+ */
 const MAX_PLAIN_BYTES = 64
-/** The first six bits of bytes whose base64 begins with a plus. */
+/** The first six bits of bytes whose base64 begins with a plus, which would look like a formula. */
 const BASE64_PLUS = 62
 const QUOTES_DOUBLED = new ByteEscapes((byte) => (byte === QUOTE ? '""' : undefined))
 const FORMULA_STARTS = tableOf('=+-@')
@@ -36,12 +43,19 @@ const text = new ByteRange()
 
 /** Writes cells straight from bytes. A library would need a string for each cell, which takes most of the time. */
 export class CsvCells {
-  /** The code of the character. */
+  /** The character code of the delimiter. */
   readonly delimiter: number
   readonly #escapes: boolean
-  /** Other programs take a carriage return for the end of a record, so it needs quotes too. A spreadsheet may split at any delimiter, and find a formula after it. */
+  /**
+   * The table of the bytes that make a cell need quotes. It includes the carriage return, which
+   * other programs take for the end of a row. If formulas are escaped it includes every common
+   * delimiter, because a spreadsheet may split at any of them and find a formula after it.
+   */
   readonly #needsQuotes: Uint8Array
-  /** These also have the bytes that need a closer look in stored text, and in a string of JSON. */
+  /**
+   * The bytes at which the fast path gives up. Besides those that need quotes, these are non-ASCII
+   * bytes in stored text, and the backslash in a JSON string.
+   */
   readonly #specialInBytes: Uint8Array
   readonly #specialInString: Uint8Array
 
@@ -53,14 +67,17 @@ export class CsvCells {
     this.#specialInString = this.#needsQuotes.slice().fill(1, BACKSLASH, BACKSLASH + 1)
   }
 
-  /** Writes a list or an object, which cannot be a formula. */
+  /** Writes a JSON array or object as a quoted cell. It cannot be a formula. */
   writeJson(out: TextBuffer, json: Buffer): void {
     out.byte(QUOTE)
     out.escaped(json, 0, json.length, QUOTES_DOUBLED)
     out.byte(QUOTE)
   }
 
-  /** Makes a cell of the time or the list that was written since the buffer had this length. Only a time that begins with a digit is one already. */
+  /**
+   * Turns the time or list that was appended to `out` after `length` into a valid cell, by quoting
+   * or escaping it. A time that begins with a digit needs neither.
+   */
   finish(out: TextBuffer, length: number): void {
     const first = out.byteAt(length)
     if (first === undefined || (first >= ZERO && first <= NINE)) return
@@ -69,7 +86,11 @@ export class CsvCells {
     this.write(out, written)
   }
 
-  /** Writes bytes or a null, and returns the encoding that they have in the file. */
+  /**
+   * Writes bytes as a cell, or nothing for a null, and returns the encoding that they have in the
+   * file. If `wanted` is `utf8` and the bytes are not, they are written as base64, or as hex if the
+   * base64 would look like a formula.
+   */
   write(out: TextBuffer, range: ByteRange, wanted: Encoding = 'utf8'): Encoding | 'escaped' {
     if (range.length < 0) return wanted
     if (wanted === 'utf8') {
@@ -90,7 +111,7 @@ export class CsvCells {
     return encoding
   }
 
-  /** Writes the text of a checked string of JSON, whose range includes its quotes. */
+  /** Writes the text of a valid JSON string, whose range includes its quotes. */
   writeString(out: TextBuffer, json: Buffer, start: number, end: number): void {
     if (this.#writePlain(out, json, start + 1, end - 1, this.#specialInString)) return
     if (hasEscapes(json, start, end))
@@ -98,7 +119,10 @@ export class CsvCells {
     else this.write(out, text.set(json, start + 1, end - start - 2))
   }
 
-  /** Most cells are short texts that need neither quotes nor an apostrophe. Returns false, and writes nothing, for any other. */
+  /**
+   * The fast path for a short text that needs neither quotes nor an apostrophe, as most cells are.
+   * Returns false, and writes nothing, for any other text.
+   */
   #writePlain(
     out: TextBuffer,
     source: Buffer,
@@ -112,7 +136,10 @@ export class CsvCells {
     return isPlain && out.bytesWithout(special, source, start, end)
   }
 
-  /** Writes nothing, and returns false, if the bytes are not UTF-8. */
+  /**
+   * Writes a text, with quotes if it needs them. Returns false, and writes nothing, if the bytes
+   * are not UTF-8.
+   */
   #writeText(out: TextBuffer, { source, start, end }: ByteRange, isEscaped: boolean): boolean {
     const isLarge = end - start >= LARGE_BYTES
     if (isLarge && !isUtf8(source.subarray(start, end))) return false
@@ -131,7 +158,10 @@ export class CsvCells {
   }
 }
 
-/** A spreadsheet may skip blanks and control characters before a formula. It takes a sign alone as text, and a number with a sign as a number. */
+/**
+ * Whether a spreadsheet might run a text as a formula. It may skip blanks and control characters
+ * before one. A sign alone and a signed number are harmless.
+ */
 function looksLikeFormula({ source, start, end }: ByteRange): boolean {
   while (start < end && (source[start] ?? 0) <= BLANK) start++
   if (end - start < 2 || FORMULA_STARTS[source[start] ?? 0] !== 1) return false
@@ -140,7 +170,7 @@ function looksLikeFormula({ source, start, end }: ByteRange): boolean {
   )
 }
 
-/** Has a 1 at the code of each of the characters. */
+/** Returns a table of 256 bytes that has a 1 at the code of each of the characters. */
 function tableOf(characters: string): Uint8Array {
   const table = new Uint8Array(256)
   for (const byte of Buffer.from(characters)) table[byte] = 1

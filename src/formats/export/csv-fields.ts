@@ -1,3 +1,7 @@
+/**
+ * Spreads a decoded key or value over CSV columns, one for each field, for the table that
+ * formats/export/csv-table.ts writes.
+ */
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
 import {
   afterDigits,
@@ -25,13 +29,19 @@ import {
   type Part,
 } from './decoded-types.ts'
 
-/** After a dot, such a name could be taken for another path, or be changed by a program that reads it. */
+/**
+ * Matches the field names that are written as `["name"]` in a column's name. After a dot they could
+ * be mistaken for another path, or be changed by a program that reads the file.
+ */
 const UNCLEAR_NAME = /^$|^\s|\s$|[.[\p{Cc}\p{Surrogate}]/u
 const NUMBER_KINDS: readonly ColumnType['kind'][] = ['int', 'integer', 'long', 'float', 'double']
 
 const range = new ByteRange()
 
-/** The columns of decoded keys or values. Each decoder gives a text or JSON, from which the cells are copied, so numbers keep their digits. */
+/**
+ * The CSV columns of either the decoded keys or the decoded values. The cells are copied from the
+ * decoder's text or JSON, so numbers keep all their digits.
+ */
 export class CsvFields {
   readonly names: readonly string[]
   readonly #part: Part
@@ -52,7 +62,10 @@ export class CsvFields {
     this.#fits = isGuess === true ? guessTest(type) : () => true
   }
 
-  /** Writes each cell with its delimiter. Throws InvalidInputError for a record that does not fit the columns. */
+  /**
+   * Writes the cells of a record's key or value, each followed by the delimiter. Throws
+   * InvalidInputError if it does not fit the columns.
+   */
   write(out: TextBuffer, view: RecordView): void {
     if (!this.#write(out, view)) throw otherTypeError(view, this.#part)
   }
@@ -84,7 +97,10 @@ export class CsvFields {
   }
 }
 
-/** The names are paths as in a condition, so no two are equal. */
+/**
+ * Returns the names of a type's columns. They are paths in the syntax of `--where`, so no two are
+ * equal.
+ */
 function namesOf(type: ColumnType, path: string): string[] {
   if (type.kind !== 'record' || type.fields.size === 0) return [path]
   return [...type.fields].flatMap(([name, each]) =>
@@ -92,7 +108,10 @@ function namesOf(type: ColumnType, path: string): string[] {
   )
 }
 
-/** A record with fields has their cells, and anything else has one cell. */
+/**
+ * A node in the tree of columns. An object with fields has the cells of its fields, and any other
+ * type has one cell.
+ */
 class Field {
   readonly #name: string
   readonly #type: ColumnType
@@ -100,13 +119,16 @@ class Field {
   readonly #cells: CsvCells
   readonly #fields: readonly Field[]
   readonly #members: JsonMembers | undefined
-  /** The delimiters of its cells. */
+  /** The output for a null, which is one delimiter for each cell. */
   readonly #empty: Buffer
   readonly #takesNumbers: boolean
-  /** A reader of CSV takes the type of a column from its cells, so a schema's fraction has a point even if it is whole. */
+  /**
+   * Whether a whole number is written with `.0`. That is done for the floats and doubles of a
+   * schema, because readers of CSV infer a column's type from its cells.
+   */
   readonly #needsPoint: boolean
   readonly #hasTimes: boolean
-  /** Makes the text of a cell that has times. */
+  /** The writer of a cell that is a time, or a list with times. It is undefined for other cells. */
   readonly #writeTimes: TimesWriter | undefined
 
   constructor(name: string, type: ColumnType, cells: CsvCells, hasSchema: boolean) {
@@ -131,9 +153,12 @@ class Field {
   }
 
   /**
-   * Takes a range of checked JSON without blanks. Returns false if it does not fit.
-   * @param from its type in the schema of its record
-   * @param isUntyped no type of it has been compared with the column's
+   * Writes the cells for a range of valid JSON without whitespace. Returns false if the value does
+   * not fit the columns.
+   *
+   * @param from the value's type in its own record's schema, if it has one
+   * @param isUntyped whether the value is plain JSON, whose type has not been checked against the
+   * column's yet
    */
   write(
     out: TextBuffer,
@@ -167,7 +192,11 @@ class Field {
     return true
   }
 
-  /** Whether it takes all JSON that begins so. A cell is the same for all types of numbers and of items, so a new one needs no further pass. */
+  /**
+   * Whether the column accepts every JSON value that begins with the byte `first`. A cell looks the
+   * same for all types of numbers and of list items, so a new such type does not force the export
+   * to start again.
+   */
   #takesAll(first: number): boolean {
     const kind = this.#kind
     if (kind === 'json') return true

@@ -16,6 +16,7 @@ import {
   withTextPieces,
 } from './row.ts'
 
+/** The settings of {@link csvTableWriter} as plain data, which can be sent to a worker thread. */
 export interface CsvTableJob extends CsvOptions {
   readonly format: 'csv table'
   readonly delimiter: Delimiter
@@ -27,8 +28,10 @@ const PARTS = ['key', 'value'] as const
 const RECORD_TIME = new TimeFormat({ kind: 'timestamp', unit: 'MILLIS', isUtc: true })
 
 /**
- * CSV with a column for each field of decoded keys or values. A part that is not decoded has its column and that of its encoding, as
- * in any CSV. The writer throws InvalidInputError for a record that does not fit the columns, and leaves its row out.
+ * Returns the writer of CSV or TSV with a column for each field of the decoded keys or values. A
+ * key or value that is not decoded has one column and a column for its encoding, as in the plain
+ * CSV export. The writer throws InvalidInputError for a record that does not fit the columns, and
+ * leaves its row out.
  */
 export function csvTableWriter(job: CsvTableJob): ExportWriter {
   const table = new CsvTable(job)
@@ -106,7 +109,10 @@ class CsvTable {
     out.ascii('\n')
   }
 
-  /** Returns the encoding of a part that is not decoded. */
+  /**
+   * Writes the cells of the key or value. Returns its encoding, or undefined if it is decoded and
+   * so has none.
+   */
   #writePart(out: TextBuffer, view: RecordView, part: Part): string | undefined {
     const fields = this.#fields[part]
     if (fields !== undefined) {

@@ -1,3 +1,7 @@
+/**
+ * Writes the dates and times in decoded keys and values as ISO 8601, for CSV with a column for each
+ * field (formats/export/csv-table.ts).
+ */
 import assert from 'node:assert'
 import { DAY_SECONDS, dateText, IsoTimeFormat, MAX_DAYS } from '../../base/text/iso-time.ts'
 import {
@@ -25,7 +29,10 @@ const DIGITS = { DAYS: 0, MILLIS: 3, MICROS: 6, NANOS: 9 } as const
 const PROTOBUF_FORMAT = new IsoTimeFormat(DIGITS.NANOS, true)
 const protobufMembers = new JsonMembers(['seconds', 'nanos'])
 
-/** Writes the numbers that stand for times in ISO 8601. One that no calendar or clock shows stays a number. */
+/**
+ * Writes a count of days or of fractions of a second in ISO 8601. A count that is outside the range
+ * of a calendar or a clock stays a number.
+ */
 export class TimeFormat {
   readonly #kind: TimeType['kind']
   readonly #format: IsoTimeFormat
@@ -33,7 +40,8 @@ export class TimeFormat {
 
   constructor({ kind, unit, isUtc = false }: TimeType) {
     this.#kind = kind
-    // Not every program reads a zone after a time of day, which is in UTC if it had one.
+    // A time of day gets no zone, because not every program can read one. If it had a zone, it is
+    // in UTC.
     this.#format = new IsoTimeFormat(DIGITS[unit], isUtc && kind === 'timestamp')
     this.#perSecond = 10 ** DIGITS[unit]
   }
@@ -60,8 +68,9 @@ function isInfinite(count: number | bigint, isDate: boolean): boolean {
 }
 
 /**
- * Writes a range of decoded JSON that is not null.
- * @param from its type in the schema of its record, whose unit may differ from the column's
+ * Writes a range of decoded JSON that is not null, with its times converted to text.
+ *
+ * @param from the value's type in its own record's schema, whose unit may differ from the column's
  */
 export type TimesWriter = (
   out: TextBuffer,
@@ -71,17 +80,23 @@ export type TimesWriter = (
   from: ColumnType | undefined,
 ) => void
 
-/** The time that a column has. Its unit may be that of a plain number in Parquet. */
+/**
+ * Returns the time type of a column, or undefined if it is no time. That includes times that are
+ * plain numbers in Parquet.
+ */
 function timeOf(type: ColumnType): TimeType | undefined {
   if (type.kind === 'date') return { kind: 'date', unit: 'DAYS' }
   if ('unit' in type) return type
   return type.kind === 'int' || type.kind === 'long' ? type.time : undefined
 }
 
-/** Whether a type has times outside its columns of JSON text. */
+/** Whether a type has a time in any column, not counting those inside JSON columns. */
 export const hasTimes = anyColumnTest((type) => timeOf(type) !== undefined)
 
-/** The writer of a column that is a time, as a text without quotes; undefined for any other. */
+/**
+ * Returns the writer of a time column, which writes the text without quotes, or undefined for any
+ * other column.
+ */
 export function findTimeWriter(type: ColumnType): TimesWriter | undefined {
   const time = timeOf(type)
   if (time === undefined) return undefined
@@ -94,14 +109,18 @@ export function findTimeWriter(type: ColumnType): TimesWriter | undefined {
     const stored =
       bytes[start] === QUOTE ? stringAt(bytes, start, end) : exactNumberAt(bytes, start, end)
     const value = convert === undefined ? stored : (convert(stored) as number | bigint)
-    // The Date of a decoder module is ISO 8601 already.
+    // A `Date` from a decoder module is in ISO 8601 already.
     if (typeof value === 'string') out.text(value)
     else if (format === undefined) out.int64(value)
     else format.write(out, value)
   }
 }
 
-/** A note tells of both. Only the decoder `debezium` knows the zones and the infinite times of Debezium. */
+/**
+ * Whether a time column is written as plain numbers, which formats/export/column-notes.ts reports.
+ * That applies to durations, and to Debezium's times unless the decoder is `debezium`, which alone
+ * knows their zones and infinite values.
+ */
 function staysNumber({ isDuration, needsDebezium }: ColumnType): boolean {
   return isDuration === true || needsDebezium === true
 }
@@ -117,7 +136,10 @@ function writeProtobufTime(out: TextBuffer, bytes: Buffer, start: number, end: n
   out.bytes(PROTOBUF_FORMAT.dateTime(seconds, nanos))
 }
 
-/** The writer of JSON whose times become strings in ISO 8601. It takes a null too. */
+/**
+ * Returns a writer that copies JSON and turns the times in it into ISO 8601 strings. This writer
+ * accepts a null too.
+ */
 export function jsonWriter(type: ColumnType): TimesWriter {
   const copy: TimesWriter = (out, bytes, start, end) => out.bytes(bytes, start, end)
   if (!hasTimes(type)) return copy

@@ -1,3 +1,8 @@
+/**
+ * Writes the plain CSV and TSV export, in which the key and the value have one column each. The
+ * format is that of RFC 4180, but each row ends with `\n`. A null is an empty cell, and an empty
+ * text is `""`. Headers are JSON, as in NDJSON.
+ */
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import {
   writeHeadersJson,
@@ -11,26 +16,30 @@ import { columnsOf, textWriter, type ExportWriter } from './row.ts'
 
 export interface CsvOptions {
   readonly encodings: Encodings
-  /** Whether there are columns that name the partition. */
+  /** Whether the file has the columns `topic` and `partition`. */
   readonly isLabelled: boolean
-  /** Unless it is false, no cell is written so that a spreadsheet takes it for a formula. */
+  /**
+   * Whether cells are escaped so that no spreadsheet takes them for formulas. The default is true.
+   */
   readonly escapeFormulas?: boolean | undefined
 }
 
 /**
- * CSV as in RFC 4180, but with `\n` after each record: a null is an empty field, an empty text is `""`. `keyEncoding` and
- * `valueEncoding` are those of each record: bytes that are not UTF-8 are base64, whatever the other records have, and a text
- * that got an apostrophe before it is `escaped`. One that was decoded from other bytes is `decoded`. Headers are JSON, as in
- * ndjson.
+ * The last two columns, which state the encoding of each record's own key and value. Bytes that are
+ * not UTF-8 are `base64`, whatever the other records have. A text that got an apostrophe before it
+ * is `escaped`, and one that a decoder has made from other bytes is `decoded`.
  */
 const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
-/** The first line of a file. */
+/** Returns the header line of a file. `hasLabel` adds the columns `topic` and `partition`. */
 export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
   return Buffer.from(headerLine([...columnsOf(hasLabel), ...ENCODING_COLUMNS], delimiter))
 }
 
-/** The last name has quotes, because DuckDB takes all quotes for text if the first 20,480 lines of a file have none. */
+/**
+ * Joins column names to a header line. The last name is quoted, because DuckDB treats all quotes as
+ * text if the first 20,480 lines of a file have none.
+ */
 export function headerLine(cells: readonly string[], delimiter: Delimiter): string {
   return `${cells.with(-1, `"${cells.at(-1)}"`).join(delimiter)}\n`
 }
@@ -62,13 +71,19 @@ export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWrit
   })
 }
 
-/** The columns that do not depend on how times, keys and values are written. A delimiter follows each cell. */
+/**
+ * Writes the columns that all CSV exports share, which are all but the times, keys and values. A
+ * delimiter follows each cell.
+ */
 export class CommonColumns {
   readonly #cells: CsvCells
   readonly #headers = new TextBuffer()
   readonly #batchText = new TextBuffer()
   #context: RecordContext | undefined
-  /** The cells after the headers, which all records of a batch share, and the place of the sequence among them. */
+  /**
+   * The cells after `headers`, which are the same for all records of a batch. The record's sequence
+   * is inserted at `#sequenceAt`.
+   */
   #ofBatch = this.#batchText.view()
   #sequenceAt = 0
   #from: PartitionColumns | undefined
@@ -79,7 +94,7 @@ export class CommonColumns {
     this.#cells = cells
   }
 
-  /** Writes the columns up to `offset`. */
+  /** Writes the columns up to and including `offset`. */
   writePlace(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
     if (from !== undefined) this.#writePartition(out, from)
     out.int64(view.offset)
@@ -124,7 +139,10 @@ export class CommonColumns {
     this.#cells.writeJson(out, this.#headers.view())
   }
 
-  /** The cells of the producer are empty if the batch has no producer id. */
+  /**
+   * Prepares the shared cells of a new batch. The producer's cells are empty if the batch has no
+   * producer id.
+   */
   #takeContext(context: RecordContext): void {
     const out = this.#batchText
     const { delimiter } = this.#cells

@@ -1,3 +1,8 @@
+/**
+ * Tracks the column types of the decoded keys and values of an export, and widens them record by
+ * record. formats/export/type-passes.ts explains how an export guesses the types and corrects the
+ * guess.
+ */
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
 import { LETTER_N } from '../../base/text/json-scan.ts'
@@ -17,17 +22,23 @@ import { mayOverflow, typeWithoutOverflow } from './time-conversion.ts'
 
 export type Part = 'key' | 'value'
 
-/** The types of decoded keys and values. */
+/** The column types of an export's decoded keys and values. */
 export interface DecodedTypes {
   readonly key: ColumnType
   readonly value: ColumnType
-  /** Of these some could not be decoded: their bytes have a column. */
+  /**
+   * The parts, key or value, that need an extra column for the bytes of records that could not be
+   * decoded.
+   */
   readonly undecoded: readonly Part[]
-  /** The columns of these parts are those of their schemas. */
+  /** The parts whose columns come from schemas. */
   readonly withSchemas?: readonly Part[]
-  /** A key that would have been written as text is not UTF-8. */
+  /** Whether a key that would have been written as text is not UTF-8. */
   readonly hasBinaryKeys?: boolean
-  /** They are those of the first records only. */
+  /**
+   * Whether the types are a guess from the first records, so that a writer must check each record
+   * against them.
+   */
   readonly isGuess?: boolean
 }
 
@@ -37,7 +48,11 @@ export const NO_TYPES: DecodedTypes = {
   undecoded: [],
 }
 
-/** The types of the first records, with the columns that other days may need. Any day may have a record that cannot be decoded. */
+/**
+ * Adds the columns of a part's declared type (formats/decode/declared-types.ts), so that exports of
+ * other records get the same columns. A part with schemas also gets the column for undecoded bytes,
+ * because any export may have such a record.
+ */
 export function typesWithDeclared(
   known: DecodedTypes,
   part: Part,
@@ -49,10 +64,16 @@ export function typesWithDeclared(
   return { ...types, undecoded, withSchemas: [...(known.withSchemas ?? []), part] }
 }
 
-/** A null of Avro is no longer than this, with the id of its schema. */
+/**
+ * The maximum size of an Avro null, including its schema id. A longer value need not be read to
+ * know that it is not null.
+ */
 const MAX_NULL_BYTES = 24
 
-/** Whether a key or value is there, but its typed column is null. That includes a decoded `null`, which is no tombstone. */
+/**
+ * Whether a key or value exists although its typed column is null. That includes one that decodes
+ * to `null`, which is not a tombstone.
+ */
 export function isUndecoded(view: RecordView, part: Part): boolean {
   const { length } = view[part]
   const decoded = view.record?.decoded?.[part] ?? null
@@ -62,14 +83,17 @@ export function isUndecoded(view: RecordView, part: Part): boolean {
   return length >= 0 && decoded === null
 }
 
-/** The type that takes the values of `known`, and what a decoder has returned. */
+/** Returns `known`, widened so that it also holds a decoder's result. */
 export function typeWith(known: ColumnType, decoded: unknown): ColumnType {
   if (decoded instanceof TypedValue && hasVariable(decoded.type))
     return unifiedType(known, widened(decoded.type, decoded.value))
   return typeWithValue(known, decoded)
 }
 
-/** Returns a test of whether a guessed type takes what a decoder has returned. It looks at the type of each schema once. */
+/**
+ * Returns a test of whether a decoder's result fits a guessed type. The type of each schema is
+ * checked only once, unless it depends on the values.
+ */
 export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
   const fitting = new WeakSet<ColumnType>()
   return (decoded) => {
@@ -81,6 +105,10 @@ export function guessTest(guess: ColumnType): (decoded: unknown) => boolean {
   }
 }
 
+/**
+ * Returns the error for a record that does not fit the columns. The user sees it only if the types
+ * were final.
+ */
 export function otherTypeError({ offset }: RecordView, part: Part): InvalidInputError {
   return new InvalidInputError(
     `the ${part} at offset ${offset} has a type that an earlier pass over the records did not find`,
@@ -91,7 +119,10 @@ export function otherTypeError({ offset }: RecordView, part: Part): InvalidInput
   )
 }
 
-/** The types that take a record's key or value too. */
+/**
+ * Returns `known`, widened so that it also holds a record's key or value. It is the same object if
+ * nothing changes.
+ */
 export function typesWith(known: DecodedTypes, view: RecordView, part: Part): DecodedTypes {
   if (view.context.isControl) return known
   if (isUndecoded(view, part))
@@ -105,16 +136,19 @@ export function typesWith(known: DecodedTypes, view: RecordView, part: Part): De
   return type === known[part] ? known : { ...known, [part]: type }
 }
 
-/** The types that take a record's key too, which has no decoder. */
+/** Returns `known`, with `hasBinaryKeys` set if the record's undecoded key is not UTF-8. */
 export function typesWithStoredKey(known: DecodedTypes, view: RecordView): DecodedTypes {
   const key = known.hasBinaryKeys ? null : view.key.toBuffer()
   return key === null || isUtf8(key) ? known : { ...known, hasBinaryKeys: true }
 }
 
-/** Whether the values of a schema can differ in their types. */
+/** Whether the values of one schema can differ in their types. */
 const hasVariable = anyColumnTest(({ isVariable }) => isVariable === true)
 
-/** The type of a value's schema, with room for the digits that the schema leaves open. */
+/**
+ * Returns the type of a value's schema, widened for the digits that this value has where the schema
+ * leaves them open.
+ */
 function widened(type: ColumnType, value: unknown): ColumnType {
   if (value === null || value === undefined || !hasVariable(type)) return type
   if (type.kind === 'list') {

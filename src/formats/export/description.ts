@@ -3,22 +3,26 @@ import { basename } from 'node:path'
 import type { TypedColumn } from './typed-column.ts'
 
 /**
- * What a Parquet export says about its keys and values, so that `import` reads them back without flags. It is JSON in the file's
- * metadata, under the key `kafkats`:
+ * The description of the keys and values of a Parquet export, which lets an import read them back
+ * without flags. It is JSON in the file's metadata, under the key `kafkats`:
  *
  *   {"key":{"as":"utf8"},"value":{"as":"decoded","decoder":"json","jsonColumns":[["value","id"]]}}
  *
- * Columns of JSON text are listed here and keep the type of a string, because other programs treat Parquet's type JSON differently.
+ * Columns of JSON text are listed here and have the Parquet type of a string, because other
+ * programs treat Parquet's type JSON differently.
  */
 export type Description = Readonly<Record<Part, PartDescription>>
 
 export interface PartDescription {
-  /** As `--key-as` or `--value-as`. */
+  /** The kind of the column, as `--key-as` or `--value-as` names it. */
   readonly as: string
   readonly decoder?: string | undefined
-  /** Whether a record named a schema. Only the decoders `json-schema` and `schema` have this, which also read plain JSON. */
+  /**
+   * Whether any record named a schema. It is present only for the decoders `json-schema` and
+   * `schema`, which also read plain JSON.
+   */
   readonly hasSchemaIds?: boolean | undefined
-  /** The paths in the schema of the strings that hold JSON. */
+  /** The paths, in the Parquet schema, of the string columns that hold JSON. */
   readonly jsonColumns?: readonly Path[] | undefined
   /** The paths of the fields in which a null means that the object had no such field. */
   readonly absentFields?: readonly Path[] | undefined
@@ -54,12 +58,18 @@ export function writeDescription(
   return [{ key: METADATA_KEY, value: JSON.stringify(description) }]
 }
 
-/** The directory of a decoder module is of no use to whoever gets the file. */
+/**
+ * Returns the name under which a decoder is recorded. The directory of a decoder module is dropped,
+ * because it means nothing to the recipient of the file.
+ */
 export function decoderNameOf(given: string | undefined): string | undefined {
   return given === undefined ? undefined : basename(given).toLowerCase()
 }
 
-/** Returns undefined for a file that has none. Throws SyntaxError. */
+/**
+ * Returns the description in a file's metadata, or undefined if it has none. Throws SyntaxError if
+ * it is damaged.
+ */
 export function readDescription(metadata: readonly KeyValue[] = []): Description | undefined {
   const text = metadata.find(({ key }) => key === METADATA_KEY)?.value
   return text === undefined ? undefined : (JSON.parse(text) as Description)

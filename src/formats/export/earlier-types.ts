@@ -1,4 +1,7 @@
-/** The types that an earlier Parquet file has given to keys and values. The next file of its directory has at least these. */
+/**
+ * Recovers the column types of keys and values from an exported Parquet file. When `--resume` adds
+ * a file to a directory, the new file gets at least the columns of the previous one.
+ */
 import type { SchemaElement, SchemaTree } from 'hyparquet'
 import { readsSchemas } from '../../sources/read/key-schemas.ts'
 import type { TimeType } from '../../sources/read/time-type.ts'
@@ -16,7 +19,10 @@ import type { Description } from './description.ts'
 import { leafType } from './leaf-types.ts'
 import { UNDECODED } from './row.ts'
 
-/** An INT64 counts as `integer`, so that a later fraction makes it a double and not text. */
+/**
+ * The column kinds of Parquet's physical types. An INT64 counts as `integer`, so that a later
+ * fraction makes it a double and not JSON text.
+ */
 const PLAIN_KINDS = {
   BOOLEAN: 'boolean',
   INT32: 'int',
@@ -25,7 +31,10 @@ const PLAIN_KINDS = {
   DOUBLE: 'double',
 } as const
 
-/** Reads the types from the schema of an export. It is the reverse of `TypedColumn` and {@link leafType}. */
+/**
+ * Reads the types from the schema of an exported file. It is the inverse of `TypedColumn` and
+ * {@link leafType}.
+ */
 export function typesOfFile({ children }: SchemaTree, description: Description): DecodedTypes {
   const typeOfPart = (part: Part): ColumnType => {
     const { as, decoder, jsonColumns = [] } = description[part]
@@ -39,7 +48,8 @@ export function typesOfFile({ children }: SchemaTree, description: Description):
       }
       if (json.has(JSON.stringify(path))) return JSON_TYPE
       const type = typeOfLeaf(element)
-      // The times of a schema can be converted to another unit. A module's dates have no such unit.
+      // Only times that come from a schema get `time`, which allows converting them to another
+      // unit. The dates of a decoder module have no such unit.
       const time = readsSchemas(decoder) ? findTime(type) : undefined
       return time === undefined ? type : { ...type, time }
     }
@@ -72,7 +82,10 @@ function findTime(type: ColumnType): TimeType | undefined {
   return 'unit' in type ? { kind: type.kind, unit: type.unit } : undefined
 }
 
-/** The earlier types, widened where the new records need that. New columns follow the earlier ones. */
+/**
+ * Returns the types of the `earlier` file, widened to hold the new records, whose types are `own`.
+ * New columns follow the earlier ones.
+ */
 export function typesAfter(earlier: DecodedTypes, own: DecodedTypes): DecodedTypes {
   return {
     ...earlier,
@@ -93,14 +106,18 @@ function typeAfter(earlier: ColumnType, own: ColumnType): ColumnType {
     const both = { ...own, fields }
     return columnCount(both) > MAX_COLUMNS ? recordType(fields) : both
   }
-  // A file has lost what a schema says beyond the Parquet type, such as how its times are stored.
+  // If the Parquet types are equal, `own` is kept, because a file lacks the further details of a
+  // schema, such as how its times are stored.
   const column = findColumnText(own)
   return column !== undefined && column === findColumnText(earlier)
     ? own
     : unifiedType(earlier, own)
 }
 
-/** The Parquet type of a leaf, as a text that can be compared. */
+/**
+ * Returns the Parquet type of a leaf as a string that can be compared, or undefined for a record or
+ * a list.
+ */
 function findColumnText(type: ColumnType): string | undefined {
   if (type.kind === 'record' || type.kind === 'list') return undefined
   return type.kind === 'json' ? type.kind : JSON.stringify(leafType(type).element)

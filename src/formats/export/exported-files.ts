@@ -1,3 +1,8 @@
+/**
+ * Reads the state of a directory of Parquet files that `export --resume` continues. Each file's
+ * footer has a resume point, which holds the last exported row of every partition
+ * (formats/export/resume-point.ts). A label is the name under which the export knows a partition.
+ */
 import { type FileMetaData, parquetReadObjects } from 'hyparquet'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,7 +22,10 @@ import { partitionNameOf } from './partition-name.ts'
 import { readResumePoint, type ResumePoint } from './resume-point.ts'
 import { type EarlierRows, isNewer } from './same-log.ts'
 
-/** The numbers have one width, so that other programs list the files in their order. */
+/**
+ * Matches the names of the files. The numbers have a fixed width, so that other programs list the
+ * files in order.
+ */
 const FILE_NAME = /^records-(\d{8})\.parquet$/
 
 /** A Parquet file that kafkats has exported, although another program may have rewritten it. */
@@ -31,19 +39,19 @@ interface ExportedFile {
 type NumberedFile = ExportedFile & { readonly point: ResumePoint }
 
 /**
- * The Parquet files of a directory that is to be continued. The newest one alone says how far they go, so the time does not depend on
- * the older ones, and they can be deleted.
+ * The Parquet files of a directory that is resumed. The resume point of the newest file covers all
+ * of them, so a resume normally reads no older file, and those can be deleted.
  */
 export class ExportedFiles implements EarlierRows {
   readonly newest: NumberedFile | undefined
-  /** An export with records that does not say how far it goes. */
+  /** The path of an exported file that has records but no resume point, if there is one. */
   readonly unnumbered: string | undefined
   readonly nextNumber: number
   readonly #dir: string
-  /** From the oldest to the newest. */
+  /** The names of the numbered files, from the oldest to the newest. */
   readonly #names: readonly string[]
 
-  /** Throws InvalidArgumentError if the file with the highest number does not say how far it goes. */
+  /** Throws InvalidArgumentError if the file with the highest number has no resume point. */
   constructor(dir: string) {
     const all = readdirSync(dir).sort()
     this.#dir = dir
@@ -70,7 +78,11 @@ export class ExportedFiles implements EarlierRows {
     return join(this.#dir, `records-${String(this.nextNumber).padStart(8, '0')}.parquet`)
   }
 
-  /** A search reads files, so it is made only for a record that is newer than the last row, as those of a replaced topic are. */
+  /**
+   * Finds the rows at the offsets of `records`, keyed by label. That reads files, so it is done
+   * only for a record whose timestamp is later than the last row's, as those of a recreated topic
+   * are.
+   */
   async find(records: ReadonlyMap<string, ExportedRow>): Promise<ReadonlyMap<string, ExportedRow>> {
     const found = new Map<string, ExportedRow>()
     for (const [label, record] of records) {
@@ -83,7 +95,7 @@ export class ExportedFiles implements EarlierRows {
     return found
   }
 
-  /** The oldest file that goes as far as an offset. */
+  /** Returns the path of the oldest file whose resume point has reached `offset` in a partition. */
   #findFileWith(label: string, offset: bigint): string | undefined {
     let found = this.newest?.path
     for (const name of this.#names.toReversed()) {
@@ -95,14 +107,18 @@ export class ExportedFiles implements EarlierRows {
   }
 }
 
-/** Returns undefined for a Parquet file of another program. Throws for a file that is not Parquet, or is damaged. */
+/**
+ * Reads the footer of an exported file. Returns undefined for a Parquet file of another program,
+ * and throws for a file that is not Parquet or is damaged.
+ */
 function readExported(path: string): ExportedFile | undefined {
   if (findFile(path)?.isFile() !== true) return undefined
   const { metadata } = closeAfter(openParquetFile(path), (file) =>
     readFooter((position, length) => bytesOf(file, position, length), file.size),
   )
   const description = readDescription(metadata.key_value_metadata)
-  // A program that merges files may keep the metadata of any one of them.
+  // A program that merges files may keep the metadata of any one of them, so the resume point of a
+  // rewritten file is ignored.
   const isOriginal = metadata.created_by === 'kafkats'
   const point = isOriginal ? readResumePoint(metadata.key_value_metadata) : undefined
   return description && { path, metadata, description, point }
@@ -132,7 +148,10 @@ function findExported(path: string): ExportedFile | undefined {
   }
 }
 
-/** The library throws plain errors for a damaged file. */
+/**
+ * Rethrows failures of the machine and of system calls. Any other error means a damaged file, for
+ * which hyparquet throws plain errors.
+ */
 function throwUnlessDamage(error: unknown): void {
   throwIfMachineFailure(error)
   if (isSystemError(error)) throw error as unknown

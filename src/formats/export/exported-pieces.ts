@@ -1,3 +1,8 @@
+/**
+ * The worker's side of an export. A worker thread turns a piece, which is a range of a partition
+ * (sources/read/pieces/pieces.ts), into bytes that the main thread appends to the file. If it
+ * cannot, it calls `giveUp`, and the main thread reads the piece itself.
+ */
 import { giveUp } from '../../sources/read/pieces/job.ts'
 import type { MakeOutput } from '../../sources/read/pieces/maker.ts'
 import { GzipBody } from '../output/gzip-output.ts'
@@ -10,10 +15,13 @@ import { type TextJob, writerFor } from './text-writers.ts'
 
 const nothing = (): Uint8Array => new Uint8Array()
 
-/** Exports each piece as if it continued a file. */
+/**
+ * Returns the function that exports one piece for a job. Its output has neither the beginning nor
+ * the end of a file.
+ */
 export async function exportMaker(job: ExportJob): Promise<MakeOutput> {
   const writer = { ...(await writerOf(job)), end: nothing }
-  // The command writes the beginning of the file.
+  // The main thread writes the beginning of the file, so it is discarded here.
   writer.begin()
   writer.pieces?.takeFacts?.()
   return async (source, reading) => {

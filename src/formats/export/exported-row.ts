@@ -1,3 +1,7 @@
+/**
+ * Parses a row of an NDJSON, CSV or TSV export into a fingerprint, by which `--resume` checks that
+ * the log still has the same record at that offset (formats/export/same-log.ts).
+ */
 import { isUtf8 } from 'node:buffer'
 import { hash } from 'node:crypto'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -6,28 +10,37 @@ import { decodeBytes } from '../encoding.ts'
 import type { Delimiter } from './csv-cells.ts'
 import type { Part } from './decoded-types.ts'
 
-/** A record as a file has it. What serves to compare it is undefined for a very large one. */
+/**
+ * The fingerprint of an exported record. A row of `MAX_COMPARED_BYTES` or more has only its offset
+ * and timestamp.
+ */
 export interface ExportedRow {
   readonly offset: bigint
-  /** Undefined if a broker removed the record before a Parquet file could note it. */
+  /**
+   * The record's timestamp. It is undefined if a broker removed the record before it could be read
+   * again for a Parquet file's resume point.
+   */
   readonly timestamp?: bigint | undefined
   /**
-   * A hash of its timestamp type, key, value and headers. It depends on the decoders, but not on how the file spells bytes. Parquet
-   * files store it, so it must not change.
+   * A hash of the timestamp type, key, value and headers. It depends on the decoders, but not on
+   * the encoding of bytes in the file. Parquet files store it, so its definition must not change.
    */
   readonly content?: string
-  /** Its leader epoch, producer and sequence. */
+  /** The leader epoch, producer id, producer epoch and sequence, joined by commas. */
   readonly origin?: string
   readonly isTransactional?: boolean
-  /** A part that the export would not have written in that way. */
+  /** The key or value, if the row has it in another encoding than the present export would use. */
   readonly misfit?: Part | undefined
-  /** The producers whose transactions span this record, and were known to be committed when a Parquet file got it. */
+  /**
+   * The producers whose transactions span this record, and were known to be committed when it was
+   * written to a Parquet file.
+   */
   readonly committedProducerIds?: readonly bigint[] | undefined
 }
 
-/** What an export writes. */
+/** The format of the rows that an export writes. */
 export interface RowLayout {
-  /** Undefined for ndjson. */
+  /** The delimiter of CSV or TSV, or undefined for NDJSON. */
   readonly delimiter: Delimiter | undefined
   readonly isLabelled: boolean
   readonly encodings: Encodings
@@ -40,10 +53,10 @@ const CONTENT_DIGITS = 16
 const OFFSET_AND_TIMESTAMP = /^(?:\{"offset":)?(\d+)[,\t](?:"timestamp":)?(-?\d+)/
 const ORIGIN_FIELDS = ['partitionLeaderEpoch', 'producerId', 'producerEpoch', 'sequence']
 
-/** A key or value. */
+/** The key or value of a row. */
 interface Cell {
   readonly bytes: Uint8Array | null
-  /** It has the encoding of the layout. */
+  /** Whether the cell has the encoding that the layout asks for. */
   readonly fits: boolean
 }
 
@@ -54,7 +67,10 @@ interface Fields extends Readonly<Record<Part, Cell>> {
   readonly isTransactional: boolean
 }
 
-/** Reads a row that has no label; undefined if it is none. */
+/**
+ * Parses a row from its offset on, without the fields that name its partition. Returns undefined if
+ * the bytes are not such a row.
+ */
 export function parseRow(bytes: Buffer, layout: RowLayout): ExportedRow | undefined {
   const [, offset, timestamp] = OFFSET_AND_TIMESTAMP.exec(bytes.toString('latin1', 0, 80)) ?? []
   if (offset === undefined || timestamp === undefined) return undefined
@@ -75,7 +91,10 @@ export function parseRow(bytes: Buffer, layout: RowLayout): ExportedRow | undefi
   }
 }
 
-/** The label of a row takes its opening brace along. */
+/**
+ * Parses a row of NDJSON. A row from the file begins at the offset's digits, because everything
+ * before them was removed with the partition's name.
+ */
 function jsonFields(text: string, { encodings, isDecoded }: RowLayout): Fields | undefined {
   let row: Record<string, unknown>
   try {
@@ -123,16 +142,17 @@ function csvFields(cells: readonly (string | null)[], { encodings }: RowLayout):
 function csvCell(text: string | null, named: string | null | undefined, wanted: Encoding): Cell {
   const encoding = named === 'base64' || named === 'hex' ? named : 'utf8'
   if (text === null) return { bytes: null, fits: encoding === wanted }
-  // Not every file says that an apostrophe protects a formula, so none at the start counts.
+  // Not every file marks the cells in which an apostrophe protects a formula, so all leading
+  // apostrophes are ignored.
   const bytes = findDecoded(text.replace(/^'+/, ''), encoding)
   if (bytes === undefined) return { bytes: null, fits: false }
-  // What is not text is base64, or hex if its base64 begins with a plus.
+  // Bytes that are not UTF-8 are written as base64, or as hex if their base64 begins with a plus.
   const beginsWithPlus = Buffer.from(bytes.subarray(0, 1)).toString('base64').startsWith('+')
   const isBinary = !isUtf8(bytes) && (encoding === 'base64' || beginsWithPlus)
   return { bytes, fits: encoding === wanted || (wanted === 'utf8' && isBinary) }
 }
 
-/** The cells of one row with its line end. An empty one without quotes is null. */
+/** Splits a row, which includes its line end, into cells. An empty cell without quotes is null. */
 function csvCells(row: string, delimiter: Delimiter): (string | null)[] {
   const cell = new RegExp(`(?:"([^"]*(?:""[^"]*)*)"|([^${delimiter}\n]*))[${delimiter}\n]`, 'gy')
   return Array.from(
@@ -141,7 +161,7 @@ function csvCells(row: string, delimiter: Delimiter): (string | null)[] {
   )
 }
 
-/** Undefined for a text that does not have the encoding. */
+/** Returns the bytes that a text stands for, or undefined if it is not valid in the encoding. */
 function findDecoded(text: string, encoding: Encoding): Uint8Array | undefined {
   try {
     return decodeBytes(Buffer.from(text), encoding, 'it')

@@ -1,19 +1,26 @@
+/**
+ * Scans an NDJSON, CSV or TSV export that `--resume` continues, to find the last row of each
+ * partition. A label is the beginning of a row, which names its partition.
+ */
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { csvHeader } from './csv.ts'
 import { type ExportedRow, MAX_COMPARED_BYTES, parseRow, type RowLayout } from './exported-row.ts'
 import type { PartialFile } from '../output/partial-file.ts'
 import { partitionNameOf } from './partition-name.ts'
 
-/** The name of the partition in a file whose rows name none. */
+/** The name that stands for the partition in a file whose rows name none. */
 export const UNLABELLED = ''
 
 const NEWLINE = 0x0a
 const QUOTE = 0x22
 const PIECE_BYTES = 1024 * 1024
-/** The fields up to the timestamp fit into it. */
+/** The number of bytes at the start of a row that is enough for all fields up to the timestamp. */
 const HEAD_BYTES = 1024
 
-/** The fields before the offset. `name` is the one field of the first release. */
+/**
+ * These patterns match a row's label, which is the fields before the offset. The group `name` is
+ * the single field of the legacy layout.
+ */
 const JSON_TEXT = /"(?:[^"\\]|\\.)*"/.source
 const JSON_LABEL = new RegExp(
   `^\\{(?:"topic":(?<topic>${JSON_TEXT}),"partition":(?<partition>\\d+|null),|"partition":(?<name>${JSON_TEXT}),)?"offset":`,
@@ -22,15 +29,16 @@ const CSV_LABEL = /^(?<topic>[^,\t"]*|"(?:[^"]|"")*")[,\t](?<partition>\d*)[,\t]
 const FIRST_CSV_LABEL = /^(?<name>[^,"]*|"(?:[^"]|"")*"),/
 const NO_LABEL = /^/
 
-/** The rows of an ndjson, csv or tsv file that is to be continued. */
+/** The rows of an NDJSON, CSV or TSV file that is resumed. */
 export class ExportedRows {
-  /** The last row of each partition, by its name. */
+  /** The last row of each partition, keyed by the partition's name. */
   readonly last = new Map<string, ExportedRow>()
-  /** The position after the last whole row; 0 if there is none. */
+  /** The position after the last complete row, or 0 if there is none. */
   readonly endPosition: number
   /**
-   * The file has the layout of the first release, in which it is continued: one field `partition` holds the name of the
-   * directory, and the partitions follow each other in the order of these names.
+   * Whether the file has the legacy layout of the first release, which a resume then keeps. One
+   * field `partition` holds the name of the partition directory, and the partitions are ordered by
+   * these names.
    */
   hasFirstLayout = false
   readonly #file: PartialFile
@@ -52,7 +60,10 @@ export class ExportedRows {
     for (const [name, [start, end]] of places) this.last.set(name, this.#rowAt(start, end))
   }
 
-  /** The rows that have the offsets of these records, by the names of their partitions. */
+  /**
+   * Scans the file for the rows at the offsets of `records`. Both maps are keyed by the partition's
+   * name.
+   */
   find(records: ReadonlyMap<string, ExportedRow>): ReadonlyMap<string, ExportedRow> {
     const found = new Map<string, ExportedRow>()
     if (records.size === 0) return found
@@ -69,7 +80,7 @@ export class ExportedRows {
 
   #labelPattern(): RegExp {
     const { delimiter, isLabelled } = this.#layout
-    // Earlier releases wrote the header without quotes.
+    // Quotes are ignored, because files of older releases have none in the header.
     const plain = (bytes: Buffer): Buffer =>
       delimiter === undefined ? bytes : Buffer.from(bytes.filter((byte) => byte !== QUOTE))
     const written = delimiter === undefined ? Buffer.from('{"') : csvHeader(isLabelled, delimiter)
@@ -91,8 +102,10 @@ export class ExportedRows {
   }
 
   /**
-   * Visits each row without its label. Its first bytes are in `head`, from `at` on.
-   * @returns the end of the last line that is not the header
+   * Calls `visit` with the range of each row after its label. The first bytes of that range are in
+   * `head`, from `at` on.
+   *
+   * @returns the position after the last complete line that is not the header
    */
   #scan(
     visit: (name: string, start: number, end: number, head: Buffer, at: number) => void,
@@ -143,13 +156,16 @@ export class ExportedRows {
   }
 }
 
-/** How the rows of a partition begin. */
+/** The bytes with which the rows of a partition begin, and the partition's name. */
 interface Label {
   readonly name: string
   readonly bytes: Buffer
 }
 
-/** A topic may begin with `-`, before which `--escape-formulas` puts an apostrophe. */
+/**
+ * Returns the text of a CSV cell that names a topic. The name may begin with `-`, before which
+ * `--escape-formulas` puts an apostrophe.
+ */
 function cellText(cell: string): string {
   const text = cell.startsWith('"') ? cell.slice(1, -1).replaceAll('""', '"') : cell
   return text.replace(/^'(?=[=+@-])/, '')
@@ -160,7 +176,10 @@ function hasAt(bytes: Buffer, at: number, part: Buffer): boolean {
   return true
 }
 
-/** Visits each whole line. In csv, a line end inside quotes does not count. */
+/**
+ * Calls `visit` with the range of each complete line, whose first bytes are in `head` from `at` on.
+ * In CSV, a line end inside quotes does not count.
+ */
 function forEachLine(
   file: PartialFile,
   isCsv: boolean,
@@ -172,7 +191,7 @@ function forEachLine(
     const piece = file.bytesAt(position, PIECE_BYTES)
     for (let i = 0; i < piece.length; i++) {
       if (isCsv) {
-        // A quote inside is doubled, so it toggles this twice.
+        // A quote inside a cell is doubled, so it toggles the state twice.
         if (piece[i] === QUOTE) isQuoted = !isQuoted
         if (piece[i] !== NEWLINE || isQuoted) continue
       } else if ((i = piece.indexOf(NEWLINE, i)) < 0) break

@@ -1,3 +1,7 @@
+/**
+ * Maps each column type of decoded values (formats/decode/column-type.ts) to a Parquet type, and to
+ * the functions that append a value to such a column.
+ */
 import type { SchemaElement } from 'hyparquet'
 import assert from 'node:assert'
 import { asBuffer } from '../../base/bytes/views.ts'
@@ -11,11 +15,17 @@ import { parseJsonLossless } from '../decode/long-numbers.ts'
 import { ByteRange } from '../../sources/read/record-view.ts'
 import type { LeafColumn } from './parquet-column.ts'
 
-/** What a type is in Parquet, and how a value that is not null gets into its column. */
+/**
+ * The Parquet schema element of a type, and the functions that append a value that is not null to
+ * its column.
+ */
 export interface LeafType {
   readonly element: Omit<SchemaElement, 'name'>
   readonly add: (to: LeafColumn, value: unknown, repetition: number) => void
-  /** Takes the value from checked JSON. Only the types that JSON can have need it. */
+  /**
+   * Appends a value from a range of valid JSON. Only the types that can be inferred from plain JSON
+   * have this function.
+   */
   readonly addJson?: (
     to: LeafColumn,
     bytes: Buffer,
@@ -89,13 +99,19 @@ const JSON_TEXT: LeafType = {
     to.addText(normalJson(bytes.toString('utf8', start, end)), repetition),
 }
 
-/** Readers unite Parquet's null type with whatever type the field has in another file. */
+/**
+ * The type of a column that has only nulls. Readers merge Parquet's null type with whatever type
+ * the field has in another file.
+ */
 const ONLY_NULL: LeafType = {
   element: { type: 'INT32', logical_type: { type: 'NULL' } },
   add: () => assert.fail('a column of nulls is given a value'),
 }
 
-/** Equal values get equal texts, except for those that are nested too deeply for the stack. */
+/**
+ * Prints JSON in a canonical spelling, so that equal values get equal texts. A value that is nested
+ * too deeply for the stack is returned unchanged.
+ */
 export function normalJson(text: string): string {
   try {
     return jsonTextOf(parseJsonLossless(text))
@@ -106,7 +122,10 @@ export function normalJson(text: string): string {
   }
 }
 
-/** A list or a record in a single column is JSON. */
+/**
+ * Returns the Parquet type of a leaf column. A list or a record that is stored in a single column
+ * becomes JSON text.
+ */
 export function leafType(type: ColumnType): LeafType {
   switch (type.kind) {
     case 'boolean':
@@ -154,7 +173,11 @@ function timeOfDayType({ unit, isUtc, isDuration }: TimeColumn): LeafType {
   }
 }
 
-/** Old readers know only the converted type, which means UTC. Without the logical type, DuckDB takes the column for local time. */
+/**
+ * Returns the schema element of a timestamp, with both annotations where they apply. Old readers
+ * know only the converted type, which implies UTC. Without the logical type, DuckDB takes the
+ * column for local time.
+ */
 export function timestampElement({ unit, isUtc }: Omit<TimeColumn, 'kind'>): LeafType['element'] {
   return {
     type: 'INT64',

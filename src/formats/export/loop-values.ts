@@ -1,9 +1,18 @@
+/**
+ * Finishes the values that the WebAssembly code `packages/loops/json-columns.c` has collected for a
+ * Parquet column (formats/export/column-loop.ts), so that they are in Parquet's PLAIN encoding.
+ */
 import { asDataView } from '../../base/bytes/views.ts'
 import { QUOTE, stringAt } from '../../base/text/json-scan.ts'
 import type { ColumnType } from '../decode/column-type.ts'
 import { normalJson } from './leaf-types.ts'
 
-/** Converts the values that `json-columns.c` has only copied, or has read as a wider type. */
+/**
+ * Converts the values that the loop has only copied as text, or has read as a wider type. The
+ * conversion may overwrite `values`.
+ *
+ * @param isNormal whether JSON text is in its canonical spelling already
+ */
 export function plainOf({ kind }: ColumnType, values: Buffer, isNormal: boolean): Buffer {
   if (kind === 'double') return withParsedDoubles(values)
   if (kind === 'float') return narrowed(withParsedDoubles(values), true)
@@ -12,7 +21,7 @@ export function plainOf({ kind }: ColumnType, values: Buffer, isNormal: boolean)
   return kind === 'json' && !isNormal ? withNormalJson(values) : values
 }
 
-/** Numbers of eight bytes as those of four. */
+/** Narrows int64 values to int32, or doubles to floats, in place. */
 function narrowed(values: Buffer, areFloats: boolean): Buffer {
   const view = asDataView(values)
   for (let at = 0; at < values.length; at += 8) {
@@ -22,7 +31,10 @@ function narrowed(values: Buffer, areFloats: boolean): Buffer {
   return values.subarray(0, values.length / 2)
 }
 
-/** Bytes are a string or `{"base64":"…"}`, and both are longer than what they stand for. */
+/**
+ * Decodes bytes from their JSON form, which is a string or `{"base64":"…"}`. Both are longer than
+ * the bytes, so this can be done in place.
+ */
 function withDecodedBytes(values: Buffer): Buffer {
   let size = 0
   for (let end = 0; end < values.length;) {
@@ -41,7 +53,10 @@ function withDecodedBytes(values: Buffer): Buffer {
   return values.subarray(0, size)
 }
 
-/** A NaN stands for the number whose length and text follow it. */
+/**
+ * Parses the numbers that the loop has left as text, in place. It marks each with a NaN, which is
+ * followed by the int32 length and the text.
+ */
 function withParsedDoubles(values: Buffer): Buffer {
   const view = asDataView(values)
   let size = 0

@@ -3,13 +3,19 @@ import type { Part } from './decoded-types.ts'
 
 const MEMBERS = { key: /,"key(?:SchemaId|Decoder)":/, value: /,"value(?:SchemaId|Decoder)":/ }
 
-/** Tells which parts of decoded records had the id of a schema, or name a decoder in its place. */
+/**
+ * Tracks whether the keys and values of exported records name a schema id, or a decoder in its
+ * place. Either means that the exported text differs from the stored bytes, which the file must
+ * state for an import.
+ */
 export class NamedSchemas {
-  /** The parts of which any record so far had one. */
+  /** The parts, key or value, for which any record so far has named a schema or decoder. */
   readonly parts = new Set<Part>()
-  /** Whether the parts of the last record had one. */
+  /** Whether the key and the value of the last record named one. */
   readonly last = { key: false, value: false }
-  /** Most records name what the one before did. */
+  /**
+   * The `typesJson` of the last record. Most records repeat it, and it is then not searched again.
+   */
   #members: string | undefined
 
   add({ record }: RecordView): void {

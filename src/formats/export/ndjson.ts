@@ -7,17 +7,23 @@ import {
 } from '../../sources/read/record-json.ts'
 import { textWriter, type ExportWriter } from './row.ts'
 
-/** The lines of `read --format ndjson`. */
+/**
+ * Returns the writer of an NDJSON export, whose lines are the same as those of `read --format
+ * ndjson`.
+ */
 export function ndjsonWriter(encodings: Encodings): ExportWriter {
   return jsonWriter(encodings, { begin: '', between: '', after: '\n', end: '' })
 }
 
-/** The same objects as one JSON list. */
+/** Returns a writer of the same objects as one JSON array. */
 export function jsonListWriter(encodings: Encodings): ExportWriter {
   return jsonWriter(encodings, { begin: '[\n', between: ',\n', after: '', end: '\n]\n' })
 }
 
-/** @param layout ASCII around the objects */
+/**
+ * @param layout the ASCII text at the beginning and end of the file, between two objects, and after
+ * each object
+ */
 function jsonWriter(
   encodings: Encodings,
   layout: Readonly<Record<'begin' | 'between' | 'after' | 'end', string>>,

@@ -11,12 +11,14 @@ import { Runs } from './parquet-runs.ts'
 import { Statistics } from './parquet-statistics.ts'
 import { writeSnappyBlock } from '../../records/snappy-framing.ts'
 
+/** The size of a page's uncompressed values at which the page is full. */
 const PAGE_BYTES = 256 * 1024
-/** Up to this many bytes a loop copies faster than a call into the runtime does. */
+/** The length up to which a loop copies bytes faster than a call into the runtime does. */
 const SHORT_BYTES = 64
 /**
- * A buffer is given back if two row groups in a row have used less than this part of it, because each of many columns may be large
- * in turn. One small group may only be the rest of a piece.
+ * A buffer is released if two consecutive row groups have used less than this share of it.
+ * Otherwise many columns that are large in turn would each keep a large buffer. One small group is
+ * not enough, because it may only be the remainder of a worker's range of records.
  */
 const LEAST_USE = 1 / 4
 const NOTHING = Buffer.alloc(0)
@@ -28,7 +30,10 @@ const VALUE_BYTES: Partial<Record<ParquetType, number>> = {
   DOUBLE: 8,
 }
 
-/** A buffer of this size has many values, so a view pays through which four bytes are copied at a time. */
+/**
+ * The size from which a source buffer has enough values to make a DataView worthwhile, through
+ * which four bytes are copied at a time.
+ */
 const VIEWED_FROM_BYTES = 4096
 const NOT_VIEWED: { readonly source: Buffer; readonly view: DataView } = {
   source: NOTHING,
@@ -40,15 +45,21 @@ const CODECS = { none: 'UNCOMPRESSED', snappy: 'SNAPPY', zstd: 'ZSTD' } as const
 
 export interface LeafOptions {
   readonly codec: keyof typeof CODECS
-  /** The fields of decoded values repeat and are searched, so they get a dictionary, and statistics of every type. */
+  /**
+   * Whether the column is a field of decoded keys or values. Such fields often repeat and are
+   * searched, so they get a dictionary, and statistics for every type.
+   */
   readonly isDecoded?: boolean
 }
 
 /**
- * A leaf of the schema, whose values go straight into its pages. The library would need an object for each value, and pass over them
- * many times. The `repetition` of a value is 0 where it begins a row, and otherwise the depth of the list that it continues.
+ * Writes one leaf column of a Parquet file, by encoding values straight into its pages.
+ * hyparquet-writer would need an object for each value, and would pass over them many times. The
+ * `repetition` level of a value is 0 if it begins a row, and otherwise the depth of the list that
+ * it continues.
  *
- * A page ends before the first row that finds it full, however the rows are added. So each thread makes the same pages of them.
+ * A page ends before the first row that is added after it has become full, whichever method adds
+ * the rows. Every thread therefore makes the same pages of the same rows.
  *
  * Format: https://parquet.apache.org/docs/file-format/data-pages/
  */
@@ -57,30 +68,38 @@ export class LeafColumn {
   readonly #type: ParquetType
   readonly #valueBytes: number | undefined
   readonly #options: LeafOptions
-  /** The definition level of a value that is present: the number of elements on its path that may be absent. */
+  /**
+   * The definition level of a value that is present, which is the number of optional or repeated
+   * elements on its path.
+   */
   readonly #present: number
   readonly #definitions: Runs
   readonly #repetitions: Runs
   readonly #booleans = new Runs(1)
-  /** The values of the page in the PLAIN encoding, which is one after the other, little-endian. */
+  /**
+   * The values of the current page in the PLAIN encoding, which is little-endian and has no gaps.
+   */
   #values = NOTHING
   #view = NO_VIEW
   #length = 0
-  /** Where the last value begins. */
+  /** The position in `#values` at which the last value begins. */
   #lastAt = 0
-  /** The last values have these levels, and are not yet counted in the page. */
+  /**
+   * The current run: the last `#runCount` entries have these levels, and are not yet counted in the
+   * page.
+   */
   #definition = 0
   #repetition = 0
   #runCount = 0
   #pages = new ByteWriter(0)
   #page = { values: 0, rows: 0, nulls: 0 }
   #chunk = { values: 0, bytes: 0, plainBytes: 0 }
-  /** How many bytes of each buffer the last row group has needed. */
+  /** The number of bytes of each buffer that the previous row group needed. */
   #used = { values: 0, pages: 0 }
   #statistics = new Statistics()
   #dictionary: Dictionary | undefined
 
-  /** @param path the elements from the column down to the leaf */
+  /** @param path the schema elements from the top-level column down to the leaf */
   constructor(path: readonly SchemaElement[], options: LeafOptions) {
     this.#path = path.map(({ name }) => name)
     this.#type = path.at(-1)?.type ?? 'BYTE_ARRAY'
@@ -91,7 +110,11 @@ export class LeafColumn {
     this.#repetitions = new Runs(path.filter((each) => each.repetition_type === 'REPEATED').length)
   }
 
-  /** Adds nulls, or empty lists. @param definition how many of the elements that may be absent are there */
+  /**
+   * Adds nulls or empty lists.
+   *
+   * @param definition the number of optional or repeated elements on the path that are present
+   */
   addNull(definition = 0, repetition = 0, count = 1): void {
     this.#addLevels(definition, repetition, count)
   }
@@ -108,7 +131,7 @@ export class LeafColumn {
     this.#statistics.addNumber(value)
   }
 
-  /** A number must be a safe integer, and a bigint may be unsigned. */
+  /** Adds an int64. A `number` must be a safe integer, and a bigint may be unsigned. */
   addInt64(value: number | bigint, repetition = 0): void {
     const at = this.#addValue(8, repetition)
     if (typeof value === 'bigint') {
@@ -133,7 +156,7 @@ export class LeafColumn {
     this.#statistics.addNumber(value)
   }
 
-  /** A decimal is the one big-endian number. */
+  /** Adds the unscaled value of a decimal. Unlike other numbers, Parquet stores it big-endian. */
   addDecimal(unscaled: bigint, repetition: number): void {
     const size = this.#valueBytes ?? 0
     const at = this.#addValue(size, repetition)
@@ -147,7 +170,10 @@ export class LeafColumn {
     this.#values.write(text, at)
   }
 
-  /** Returns true if the bytes are null or ASCII. False proves nothing. */
+  /**
+   * Adds a byte array, or a null for a negative length. A true result means that the bytes are null
+   * or ASCII. False means that this is not known.
+   */
   addBytes({ source, start, length }: ByteRange, repetition = 0): boolean {
     if (length < 0) {
       this.addNull(this.#present - 1, repetition)
@@ -161,9 +187,13 @@ export class LeafColumn {
   }
 
   /**
-   * Adds whole rows of decoded JSON.
-   * @param levels an int32 for each value or null, with the definition level in its upper half and the repetition level below
-   * @param plain the values; a boolean takes a byte, and a decimal is an int64
+   * Adds whole rows that the WebAssembly loop has extracted from decoded JSON
+   * (formats/export/column-loop.ts).
+   *
+   * @param levels an int32 for each value or null, with the definition level in its upper half and
+   * the repetition level in the lower
+   * @param plain the values in the PLAIN encoding, except that a boolean takes a byte and a decimal
+   * is an int64
    */
   addRows(levels: DataView, plain: Buffer): void {
     const end = this.#findPageEnd(levels, plain)
@@ -175,7 +205,10 @@ export class LeafColumn {
     this.addRows(rest, plain.subarray(end.plain))
   }
 
-  /** Where the first of these rows begins that finds the page full. */
+  /**
+   * Returns the positions in `levels` and `plain` of the first row that must begin a new page, or
+   * undefined if all rows fit.
+   */
   #findPageEnd(levels: DataView, plain: Buffer): { levels: number; plain: number } | undefined {
     const size = this.#type === 'FIXED_LEN_BYTE_ARRAY' ? 8 : this.#valueBytes
     const room = ((PAGE_BYTES - this.#length) * (size ?? 1)) / (this.#valueBytes ?? 1)
@@ -217,7 +250,7 @@ export class LeafColumn {
     }
   }
 
-  /** Adds the last value or null so many more times. It must be a whole row. */
+  /** Adds the last value or null `count` more times. That entry must be a whole row. */
   repeat(count: number): void {
     const isNull = this.#definition < this.#present
     if (isNull || this.#type === 'BOOLEAN') {
@@ -239,7 +272,10 @@ export class LeafColumn {
     }
   }
 
-  /** Writes the chunk of a row group after {@link endPage}, and begins again. */
+  /**
+   * Writes the column chunk of a row group, returns its metadata, and begins the next chunk.
+   * {@link endPage} must be called first.
+   */
   write(file: ByteWriter): ColumnChunk {
     const start = BigInt(file.offset)
     const hasDictionary = this.#writeDictionary(file)
@@ -287,7 +323,7 @@ export class LeafColumn {
   }
 
   #beginRun(definition: number, repetition: number): void {
-    // A page begins with a row.
+    // A page may end only at the start of a row.
     if (repetition === 0 && this.#length >= PAGE_BYTES) this.endPage()
     else this.#endRun()
     this.#definition = definition
@@ -305,7 +341,7 @@ export class LeafColumn {
     this.#repetitions.add(this.#repetition, count)
   }
 
-  /** Returns the position for the bytes of the value. */
+  /** Adds the levels of a value, and returns the position in `#values` for its `size` bytes. */
   #addValue(size: number, repetition: number): number {
     this.#addLevels(this.#present, repetition, 1)
     return (this.#lastAt = this.#reserve(size))
@@ -365,7 +401,7 @@ export class LeafColumn {
     return { encoding: 'PLAIN', bytes: plain }
   }
 
-  /** Returns whether there is one. */
+  /** Writes the dictionary page, and returns whether the chunk has one. */
   #writeDictionary(file: ByteWriter): boolean {
     if (this.#dictionary === undefined || this.#dictionary.count === 0) return false
     const { page, count } = this.#dictionary
@@ -400,7 +436,10 @@ export class LeafColumn {
   }
 }
 
-/** Returns all bytes combined with OR, in any of the four bytes of the result. */
+/**
+ * Copies a few bytes, and returns the OR of all of them, spread over the four bytes of the result.
+ * Its high bits show whether they are all ASCII.
+ */
 function copyShort(
   source: Buffer,
   start: number,

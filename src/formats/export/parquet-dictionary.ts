@@ -2,29 +2,41 @@ import { ByteStrings } from '../../base/bytes/byte-strings.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 import { Runs } from './parquet-runs.ts'
 
-/** A column that begins with this many different values is taken for one of ids. */
+/**
+ * If a page begins with this many values that are all new, the column is assumed to hold unique
+ * ids, and the dictionary is abandoned.
+ */
 const SAMPLE_VALUES = 1000
 const RECENT_BITS = 12
-/** By the hash of a value, where the page at hand last had such a one, and its index. Most values repeat, and this finds them fastest. */
+/**
+ * A cache that is indexed by a value's hash: where the current page last had such a value, and that
+ * value's index in the dictionary. Most values repeat, and this finds them faster than the
+ * dictionary does.
+ */
 const recentPositions = new Int32Array(2 ** RECENT_BITS)
 const recentIndexes = new Int32Array(2 ** RECENT_BITS)
 
-/** The different values of a column chunk. It ends at the first page that it would not halve, and later pages stay PLAIN. */
+/**
+ * The dictionary of the distinct values of a Parquet column chunk. It is abandoned at the first
+ * page whose new values take more than half of the page's size. That page and all later ones stay
+ * PLAIN.
+ */
 export class Dictionary {
   readonly #values = new ByteStrings()
   #isEnded = false
-  /** How many values the pages refer to. */
+  /** The number of entries that the encoded pages refer to. */
   count = 0
 
-  /** The page of the dictionary itself. */
+  /** The body of the dictionary page. */
   get page(): Buffer {
     return this.#values.joined(this.count)
   }
 
   /**
-   * A PLAIN page in the encoding RLE_DICTIONARY, or undefined if it is to stay as it is.
+   * Converts the values of a PLAIN page to the encoding RLE_DICTIONARY. Returns undefined if the
+   * page is to stay PLAIN.
    *
-   * @param valueBytes the size of each value; undefined if each begins with its length
+   * @param valueBytes the size of each value, or undefined if each begins with its length
    */
   encode(plain: Buffer, valueBytes: number | undefined): Buffer | undefined {
     const indexes = this.#isEnded ? undefined : this.#indexesOf(plain, valueBytes)
@@ -61,7 +73,7 @@ export class Dictionary {
   }
 }
 
-/** A hash of the middle and the end of a value. */
+/** Returns the cache slot of a value, which is a hash of its middle and its end. */
 function slotOf(view: DataView, at: number, size: number): number {
   if (size < 4) return 0
   const middle = view.getInt32(at + (((size - 1) >> 1) & ~3), true)
@@ -71,7 +83,10 @@ function slotOf(view: DataView, at: number, size: number): number {
   )
 }
 
-/** Compares four bytes at a time. False for a shorter value, and if there is no earlier one. */
+/**
+ * Whether the value at `at` equals that at `earlier`. It compares four bytes at a time, so it
+ * returns false for a shorter value, and also if `earlier` is -1.
+ */
 function isRepeated(view: DataView, earlier: number, at: number, size: number): boolean {
   const last = size - 4
   if (earlier === -1 || last < 0) return false

@@ -1,4 +1,8 @@
-/** A directory of Parquet files is continued by a further file, which appears under its name only when it is complete. */
+/**
+ * Implements `export --resume` for a directory of Parquet files. Each run adds one file with the
+ * new records, which appears under its name only when it is complete. Its footer has the resume
+ * point for the next run (formats/export/resume-point.ts).
+ */
 import { parquetSchema } from 'hyparquet'
 import { unlessAborted } from '../../base/concurrency/unless-aborted.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
@@ -26,7 +30,10 @@ export interface DirectoryOptions extends TypedSelection {
   readonly parquet: ParquetOptions
 }
 
-/** A row is compared as a line of NDJSON, whatever its columns are. */
+/**
+ * The layout in which records are fingerprinted for the resume point. It is always a line of
+ * NDJSON, whatever the Parquet columns are.
+ */
 const COMPARED_AS = {
   delimiter: undefined,
   encodings: { key: 'utf8', value: 'utf8' },
@@ -34,11 +41,12 @@ const COMPARED_AS = {
 } as const
 
 /**
- * Writes the records that follow those in a directory's files, and commits the file unless there are none. Throws what
- * {@link resumedSources} and {@link exportTyped} throw.
+ * Writes the records that follow those in a directory's files, and commits the new file unless
+ * there are none. Throws the errors of {@link resumedSources} and {@link exportTyped}.
  *
- * @param file its path is the directory, which no other export continues while it is held
- * @returns with the path of the new file, if there is one
+ * @param file the new file. Its `path` is the directory, which no other export can resume while the
+ * file is open.
+ * @returns the outcome, with the path of the new file in `added` if there is one
  */
 export async function addParquetFile(
   sources: readonly RecordSource[],
@@ -72,10 +80,11 @@ export async function addParquetFile(
     wasComplete: newest !== undefined,
     newWriter: () => ndjsonWriter(COMPARED_AS.encodings),
   }
-  // After the signal the export ends before its first record, whatever its sources are.
+  // If the signal has aborted, the export ends before its first record, so it does not matter which
+  // sources it gets.
   const from = (await unlessAborted(resumedSources(sources, files, comparison), signal)) ?? sources
 
-  // The footer has to wait until the last rows are known.
+  // The footer is postponed until the last rows are known, which its resume point needs.
   const format = parquetFormat(isLabelled, parquet)
   let writer: ParquetWriter | undefined
   const output = {
@@ -105,7 +114,10 @@ export async function addParquetFile(
   return { ...outcome, added: files.nextPath }
 }
 
-/** Reads an exported record again, because a worker may have written it. A broker may have removed it since. */
+/**
+ * Returns the fingerprint of the last exported record. The record is read again, because a worker
+ * thread may have written it. If a broker has removed it meanwhile, only its offset is known.
+ */
 async function lastRowOf(
   source: RecordSource,
   offset: bigint,
@@ -116,7 +128,11 @@ async function lastRowOf(
   return { ...(row?.offset === offset ? row : { offset }), committedProducerIds }
 }
 
-/** Throws InvalidArgumentError if keys or values would get another form than the earlier files have, even if their records are gone. */
+/**
+ * Throws InvalidArgumentError if keys or values would get another kind of column or decoder than
+ * the earlier files have. This check works even if the records of those files are gone from the
+ * log.
+ */
 function requireSameColumns(
   { path, description }: { readonly path: string; readonly description: Description },
   { hasBinaryKeys }: DecodedTypes,

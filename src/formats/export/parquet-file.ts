@@ -6,13 +6,21 @@ import type { LeafColumn } from './parquet-column.ts'
 export { LeafColumn } from './parquet-column.ts'
 
 const MAGIC = Buffer.from('PAR1')
-/** A list of Thrift begins with a byte that has its length and the type of its items. From this length on a varint follows. */
+/**
+ * The length from which a Thrift list stores its length as a varint. A list begins with a byte that
+ * has the type of its items, and the length if it is shorter.
+ */
 const LONG_LIST = 15
 const STRUCT_TYPE = 12
 
 /**
- * A Parquet file, written a row group at a time. hyparquet-writer encodes the footer. Its objects take many times the memory of
- * their bytes, which is too much for a wide table, so each row group is encoded at once and put into the footer's list at the end.
+ * Writes a Parquet file, one row group at a time. hyparquet-writer encodes the footer, but its
+ * objects take many times the memory of their bytes, which is too much for a wide table. The
+ * metadata of each row group is therefore encoded at once, and is spliced into the footer's list at
+ * the end.
+ *
+ * A worker thread has its own instance, in which it writes the row groups of a piece, a range of a
+ * partition (sources/read/pieces/pieces.ts). The main thread adds them with {@link join}.
  *
  * Format: https://parquet.apache.org/docs/file-format/
  */
@@ -20,7 +28,10 @@ export class ParquetFile {
   readonly #bytes = new ByteWriter()
   readonly #schema: SchemaElement[]
   readonly #groups: Uint8Array[] = []
-  /** How many bytes of a footer without rows come before the first row group, and after the last. */
+  /**
+   * The number of bytes that a footer without rows has before and after the items of its list of
+   * row groups.
+   */
   readonly #around: { readonly before: number; readonly after: number }
   readonly #unlisted: RowGroup[] = []
   #isOfPieces = false
@@ -35,9 +46,13 @@ export class ParquetFile {
     this.#around = { before, after: none.length - before }
   }
 
-  /** @param leaves in the order of the schema */
+  /**
+   * Writes a row group.
+   *
+   * @param leaves the leaf columns, in the order of the schema
+   */
   writeGroup(leaves: readonly LeafColumn[], rows: number): void {
-    // The last pages of all columns are compressed at the same time.
+    // All last pages are ended first, so that they are compressed in parallel.
     for (const leaf of leaves) leaf.endPage()
     const columns = leaves.map((leaf) => leaf.write(this.#bytes))
     const sizes = columns.map(({ meta_data: chunk }) => chunk?.total_uncompressed_size ?? 0n)
@@ -46,14 +61,20 @@ export class ParquetFile {
     if (!this.#isOfPieces) this.#list()
   }
 
-  /** For the file of a worker: returns the row groups of a piece. The positions of the next one count from its own start. */
+  /**
+   * Returns the row groups that a worker has written for a piece. The positions in the next piece
+   * count from its own start.
+   */
   takeGroups(): RowGroup[] {
     this.#isOfPieces = true
     this.#bytes.offset = 0
     return this.#unlisted.splice(0)
   }
 
-  /** Adds the row groups of a piece, whose bytes the caller writes next. */
+  /**
+   * Adds the row groups of a worker's piece, and shifts their positions. The caller must write the
+   * piece's bytes next.
+   */
   join(groups: readonly RowGroup[], sizeInBytes: number): void {
     const start = BigInt(this.#bytes.offset)
     for (const chunk of groups.flatMap(({ columns }) => columns)) {
@@ -89,14 +110,17 @@ export class ParquetFile {
     bytes.appendBytes(MAGIC)
   }
 
-  /** What was written since the last call, valid until more is. Positions in the file continue. */
+  /**
+   * Returns the bytes that were written since the last call. They are valid until the next write.
+   * File positions keep counting.
+   */
   take(): Uint8Array {
     const taken = this.#bytes.getBytes()
     this.#bytes.index = 0
     return taken
   }
 
-  /** A footer without the four bytes of its length. */
+  /** Encodes a footer, without the four bytes of its length. */
   #footer(rows: bigint, groups: RowGroup[], metadata?: KeyValue[]): Uint8Array {
     const footer = new ByteWriter()
     writeMetadata(footer, {

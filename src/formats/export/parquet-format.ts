@@ -2,7 +2,12 @@ import { columnNotes } from './column-notes.ts'
 import { type ParquetOptions, type ParquetWriter, parquetWriter } from './parquet.ts'
 import type { TypedFormat } from './type-passes.ts'
 
-/** Parquet as the passes that find the types take it. */
+/**
+ * Describes Parquet to `exportTyped`, which finds the column types and then asks for a writer
+ * (formats/export/type-passes.ts).
+ *
+ * @param hasLabel whether the file has the columns `topic` and `partition`
+ */
 export function parquetFormat(
   hasLabel: boolean,
   options: ParquetOptions,

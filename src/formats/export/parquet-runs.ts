@@ -3,8 +3,9 @@ import { ByteWriter } from 'hyparquet-writer'
 const GROUP = 8
 
 /**
- * Small numbers in Parquet's hybrid of run-length encoding and bit packing. The library encodes only a whole list. These are encoded
- * as they come, so the nulls of a sparse column take neither time nor memory.
+ * Encodes levels, booleans and dictionary indexes in Parquet's hybrid of run-length encoding and
+ * bit packing. hyparquet-writer can encode only a whole array. This class encodes numbers as they
+ * arrive, so the nulls of a sparse column take neither time nor memory.
  *
  *   a run           varint count << 1, then the number in whole bytes
  *   packed groups   varint groups << 1 | 1, then eight numbers for each group, from the lowest bit on
@@ -21,7 +22,10 @@ export class Runs {
   #last = 0
   #repeats = 0
 
-  /** @param most the largest number, below 2^24; numbers that can only be 0 are left out */
+  /**
+   * @param maxValue the largest number, which must be below 2^24. If it is 0, the encoding is
+   * empty.
+   */
   constructor(most: number) {
     this.bitWidth = 32 - Math.clz32(most)
   }
@@ -34,12 +38,12 @@ export class Runs {
     this.#repeats += count
   }
 
-  /** Adds the last number so many more times. */
+  /** Adds the last number `count` more times. */
   repeat(count: number): void {
     this.#repeats += count
   }
 
-  /** Returns the encoded numbers, and begins again. */
+  /** Returns the encoded numbers, and resets the encoder. */
   take(): Uint8Array {
     this.#endRun()
     const bytes = this.#endGroups().getBytes()

@@ -2,16 +2,25 @@ import type { ColumnMetaData, ParquetType } from 'hyparquet'
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { asDataView } from '../../base/bytes/views.ts'
 
-/** The library shortens the smallest and the largest text of a column to less than this. */
+/**
+ * The number of leading bytes of a byte array that are compared and kept. hyparquet-writer shortens
+ * a column's minimum and maximum to less than this.
+ */
 const BOUND_BYTES = 64
 
-/** The smallest and the largest value of a column chunk, by which a reader skips row groups. */
+/**
+ * Collects the minimum, the maximum and the null count of a Parquet column chunk, by which readers
+ * skip row groups.
+ */
 export class Statistics {
   nullCount = 0
   #nanCount = 0
   #least = Infinity
   #most = -Infinity
-  /** Bigints are kept apart, because a comparison that sees both kinds is slow. */
+  /**
+   * The bounds of the bigints. They are kept apart from those of numbers, because a comparison that
+   * sees both kinds is slow.
+   */
   #bigints: { least: bigint; most: bigint } | undefined
   #leastBytes: Uint8Array | undefined
   #mostBytes: Uint8Array | undefined
@@ -28,7 +37,9 @@ export class Statistics {
     if (value > bounds.most) bounds.most = value
   }
 
-  /** Takes the signed numbers in `plain`, or its booleans of a byte each. */
+  /**
+   * Adds the signed numbers in a buffer of PLAIN values, or its booleans, which take a byte each.
+   */
   addNumbers(type: ParquetType, plain: Buffer): void {
     if (type === 'BOOLEAN')
       for (const value of [0, 1]) if (plain.includes(value)) this.addNumber(value)
@@ -48,7 +59,7 @@ export class Statistics {
     }
   }
 
-  /** @param plain values that each begin with their length */
+  /** @param plain byte arrays that each begin with their int32 length */
   addByteArrays(plain: Buffer): void {
     if (plain.length === 0) return
     const view = asDataView(plain)
@@ -63,7 +74,7 @@ export class Statistics {
     if (Buffer.compare(high, this.#mostBytes ?? high) >= 0) this.#mostBytes = high
   }
 
-  /** The statistics as the library takes them for a column of this type. */
+  /** Returns the statistics of a column of this type, in the form that hyparquet-writer takes. */
   of(type: ParquetType): NonNullable<ColumnMetaData['statistics']> {
     const [least, most] = this.#bounds()
     return {
@@ -77,13 +88,13 @@ export class Statistics {
     const [least, most, big] = [this.#least, this.#most, this.#bigints]
     if (big !== undefined)
       return [big.least < least ? big.least : least, big.most > most ? big.most : most]
-    // The format wants bounds that include both zeros.
+    // Parquet requires a bound of zero to be -0 as the minimum and +0 as the maximum.
     if (least <= most) return [least === 0 ? -0 : least, most === 0 ? 0 : most]
     return [this.#leastBytes, this.#mostBytes]
   }
 }
 
-/** Whether the value at `first` sorts before that at `second`. */
+/** Whether the byte array at position `first` sorts before that at `second`. */
 function isBefore(plain: DataView, first: number, second: number): boolean {
   const firstLength = plain.getInt32(first, true)
   const secondLength = plain.getInt32(second, true)

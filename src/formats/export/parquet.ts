@@ -1,3 +1,8 @@
+/**
+ * Writes records as the rows of a Parquet table: it defines the columns, and decides where row
+ * groups end. Worker threads can write the row groups of a piece, which is a range of a partition
+ * (sources/read/pieces/pieces.ts). A "part" is the key or the value.
+ */
 import type { KeyValue, RowGroup, SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../base/errors.ts'
@@ -13,7 +18,10 @@ import { endsGroup, fillOf, GROUP_BYTES, GROUP_ROWS, GroupPieces } from './parqu
 import { columnsOf, type Column, type ExportWriter, UNDECODED } from './row.ts'
 import { type FieldNulls, TypedColumn } from './typed-column.ts'
 
-/** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
+/**
+ * The forms that keys or values can have in a Parquet file. `json` is their decoded JSON as text,
+ * and `decoded` gives them typed columns.
+ */
 export const COLUMN_KINDS = ['bytes', 'utf8', 'json', 'decoded'] as const
 
 export type ColumnKind = (typeof COLUMN_KINDS)[number]
@@ -23,35 +31,41 @@ export const PARQUET_CODECS = ['none', 'snappy', 'zstd'] as const
 export interface ParquetOptions {
   readonly key: ColumnKind
   readonly value: ColumnKind
-  /** Nobody has asked for keys as `utf8`, so they become `bytes` if one of them is not text. */
+  /**
+   * Whether `utf8` is only the default for keys, so that they become `bytes` if one of them is not
+   * text.
+   */
   readonly mayKeysBeBytes?: boolean | undefined
-  /** The names of the decoders, for the description of the file. */
+  /** The names of the decoders, which are recorded in the file's description. */
   readonly keyDecoder?: string | undefined
   readonly valueDecoder?: string | undefined
   readonly codec: (typeof PARQUET_CODECS)[number]
 }
 
+/** The settings of a writer as plain data, which can be sent to a worker thread. */
 export interface ParquetJob {
   readonly format: 'parquet'
   readonly options: ParquetOptions
   readonly types: DecodedTypes
 }
 
-/** What a worker reports with the row groups of a piece. */
+/** The metadata that a worker returns with the bytes of a piece. */
 interface ParquetFacts {
   readonly groups: readonly RowGroup[]
-  /** See {@link fillOf}. */
+  /** The share of a row group that the piece's rows fill. See {@link fillOf}. */
   readonly fill: number
-  /** For each typed column. */
+  /** The kinds of nulls that the fields of each typed column have had. */
   readonly nulls: readonly FieldNulls[][]
-  /** The parts of which some record named a schema. */
+  /** The parts for which some record named a schema. */
   readonly withSchemaIds: ReadonlySet<Part>
 }
 
-/** The levels of lists take memory too, and so bound a row group. */
+/**
+ * The maximum number of levels that lists may add to a row group, because those take memory too.
+ */
 const GROUP_LIST_LEVELS = 50_000_000
 
-/** These have one value for all records of a batch. */
+/** The columns that have the same value for all records of a batch. */
 const BATCH_COLUMNS: readonly string[] = [
   'topic',
   'partition',
@@ -74,7 +88,10 @@ const boolean = { type: 'BOOLEAN' } as const
 
 type Part = 'key' | 'value'
 
-/** A column of the table: its schema, what holds its values, and how a record gets there. */
+/**
+ * A top-level column of the table: its schema elements, its leaf columns, and the function that
+ * adds a record to them.
+ */
 interface TableColumn {
   readonly schema: readonly SchemaElement[]
   readonly leaves: () => readonly LeafColumn[]
@@ -82,16 +99,17 @@ interface TableColumn {
 }
 
 export interface ParquetWriter extends ExportWriter {
-  /** @param metadata goes into the footer, after the description */
+  /** @param metadata further entries for the footer, which follow the description */
   end(metadata?: readonly KeyValue[]): Uint8Array
 }
 
 /**
- * Loads the Parquet library. The writer throws InvalidInputError for a record that does not fit its columns, and has then no
- * valid file.
+ * Returns the writer of a Parquet export. The Parquet library is imported at the first call. The
+ * writer throws InvalidInputError for a record that does not fit its columns, and its file is then
+ * invalid.
  *
- * @param hasLabel whether there are columns that name the partition
- * @param types of the decoded columns
+ * @param hasLabel whether the file has the columns `topic` and `partition`
+ * @param types the types of the `decoded` columns
  */
 export async function parquetWriter(
   hasLabel: boolean,
@@ -113,7 +131,10 @@ export async function parquetWriter(
   const ofRecord = columns.filter((column) => !isOfBatch(column))
   let rows = 0
   let size = 0
-  /** The rows since the last cut and their size, without those that `rows` and `size` count. */
+  /**
+   * The rows and bytes of the current piece are these numbers plus those of the open row group.
+   * They are negative if that group began in an earlier piece.
+   */
   let piece = { rows: 0, bytes: 0 }
   const takeFill = (): number => {
     const bytes = size + table.headerBytes
@@ -186,7 +207,10 @@ export async function parquetWriter(
   }
 }
 
-/** Takes the values of a batch from its first record, and only counts the others. */
+/**
+ * Fills the columns that are constant within a batch. It takes their values from the batch's first
+ * record, and only counts the other records.
+ */
 class BatchColumns {
   readonly #columns: readonly TableColumn[]
   readonly #leaves: readonly LeafColumn[]
@@ -217,10 +241,13 @@ class BatchColumns {
   }
 }
 
-/** The columns of an export. Bytes stay bytes, and times a number of milliseconds that any int64 fits into. */
+/**
+ * Creates the columns of an export. Bytes are stored unchanged, and the timestamp as milliseconds,
+ * so that any int64 fits.
+ */
 class TableColumns {
   readonly typed: Partial<Record<Part, TypedColumn>> = {}
-  /** About how much memory the headers of the row group take. */
+  /** An estimate of the memory that the record headers of the current row group take, in bytes. */
   headerBytes = 0
   readonly #library: typeof Library
   readonly #options: ParquetOptions
@@ -281,7 +308,7 @@ class TableColumns {
     }
   }
 
-  /** The column for the bytes of keys, or of values, that could not be decoded. */
+  /** Returns the column for the bytes of the keys or values that could not be decoded. */
   undecoded(part: Part): TableColumn {
     return this.#plain({ name: UNDECODED[part], ...bytes, ...optional }, (to, view) =>
       isUndecoded(view, part) ? to.addBytes(view[part]) : to.addNull(),
@@ -346,14 +373,16 @@ class TableColumns {
     return { schema: [...list, key, value], leaves: () => [keys, values], add }
   }
 
-  /** A column that is null for the records of a batch without a producer id. */
+  /** Returns a column that is null for the records of a batch without a producer id. */
   #producer(element: SchemaElement, add: (to: LeafColumn, view: RecordView) => void): TableColumn {
     return this.#plain({ ...element, ...optional }, (to, view) =>
       view.context.producerId < 0n ? to.addNull() : add(to, view),
     )
   }
 
-  /** A column of texts, which are often those of the record before. */
+  /**
+   * Returns a text column. It encodes a text again only if that differs from the previous record's.
+   */
   #text(
     element: SchemaElement,
     textOf: (view: RecordView, from: PartitionColumns | undefined) => string | undefined,
@@ -381,7 +410,10 @@ class TableColumns {
   }
 }
 
-/** Throws InvalidInputError for bytes that could not be decoded. */
+/**
+ * Returns the decoded JSON of a key or value, or undefined for a null. Throws InvalidInputError if
+ * it could not be decoded.
+ */
 function jsonOf(view: RecordView, part: Part): string | undefined {
   const record = view.toRecord()
   if (record[part] === null) return undefined
@@ -394,7 +426,10 @@ function jsonOf(view: RecordView, part: Part): string | undefined {
   })
 }
 
-/** Throws InvalidInputError for bytes that are not text: they would not come back. */
+/**
+ * Returns a key or value, and throws InvalidInputError if it is not UTF-8, because such bytes could
+ * not be restored from a text column.
+ */
 function checkedText(view: RecordView, part: Part): ByteRange {
   const cell = view[part].toBuffer()
   if (cell === null || isUtf8(cell)) return view[part]

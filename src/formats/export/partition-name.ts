@@ -1,6 +1,7 @@
 /**
- * The directory name of the partition that a record was exported from, by its columns `topic` and `partition`; undefined if they
- * do not tell. An export of before had the name itself as `partition`.
+ * Returns the name of the partition directory that a row was exported from, such as `orders-0`,
+ * from its columns `topic` and `partition`. Returns undefined if they do not identify one. Exports
+ * of the first release have the whole name in `partition`.
  */
 export function partitionNameOf(topic: unknown, partition: unknown): string | undefined {
   if (partition === undefined) return undefined

@@ -2,15 +2,19 @@ import type { KeyValue } from 'hyparquet'
 import type { ExportedRow } from './exported-row.ts'
 
 /**
- * How far a directory of Parquet files goes, up to and including the file that holds this. It is JSON in the file's metadata, under
- * the key `kafkats.resume`, and docs/formats/exports.md describes its members. An int64 is a string there.
+ * The position up to which a directory of Parquet files has been exported, including the file that
+ * stores it. `export --resume` continues from there. It is JSON in the file's metadata, under the
+ * key `kafkats.resume`, with each int64 as a string. docs/formats/exports.md describes its members.
  *
  *   {"file":3,"partitions":[{"name":"orders-0","offset":"41","timestamp":"1767225600000","content":"0f3a…","origin":"0,,,"}]}
  */
 export interface ResumePoint {
-  /** The number of the file, which begins at 1. */
+  /** The number of the file, counted from 1. */
   readonly file: number
-  /** The last row of every partition that has had one in any file, by its label. */
+  /**
+   * The last row of every partition that has one in any file so far. The key is the partition's
+   * name, which is empty if the rows name none.
+   */
   readonly last: ReadonlyMap<string, ExportedRow>
 }
 
@@ -34,7 +38,10 @@ export function writeResumePoint({ file, last }: ResumePoint): KeyValue {
   return { key: METADATA_KEY, value }
 }
 
-/** Returns undefined for a file that has none. Throws SyntaxError or TypeError for a damaged one. */
+/**
+ * Returns the resume point in a file's metadata, or undefined if it has none. Throws SyntaxError or
+ * TypeError if it is damaged.
+ */
 export function readResumePoint(metadata: readonly KeyValue[] = []): ResumePoint | undefined {
   const text = metadata.find(({ key }) => key === METADATA_KEY)?.value
   if (text === undefined) return undefined

@@ -1,10 +1,18 @@
+/**
+ * Defines the columns of an export, the interface `ExportWriter` that every format implements, and
+ * the base of the text formats. Worker threads can export a piece, which is a range of a partition
+ * (sources/read/pieces/pieces.ts), with writers of their own.
+ */
 import { type PieceOutput, TEXT_SCALE } from '../../sources/read/pieces/cut.ts'
 import { TextBuffer } from '../../base/text/text-buffer.ts'
 import type { PartitionColumns } from '../../sources/read/record-json.ts'
 import type { RecordView } from '../../sources/read/record-view.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
 
-/** The columns of an exported table, in order; the fields of a record as JSON. docs/reference/files.md documents their types. */
+/**
+ * The columns of an exported table in their order, which are also the fields of a record in JSON.
+ * docs/reference/files.md documents their types.
+ */
 export const COLUMNS = [
   'topic',
   'partition',
@@ -23,63 +31,79 @@ export const COLUMNS = [
   'controlType',
 ] as const
 
-/** The further columns for what could not be decoded. */
+/** The names of the extra columns for the bytes of keys and values that could not be decoded. */
 export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 
 /**
- * CSV with a column for each field has it, where empty cells do not tell a null from an object without those fields. A row of JSON
- * has it only if its value is a decoded `null`.
+ * The column that marks a tombstone. CSV with a column for each field has it, because empty cells
+ * cannot distinguish a null from an object without those fields. A row of JSON has it only if its
+ * value decodes to `null`.
  */
 export const TOMBSTONE_COLUMN = 'isTombstone'
 
 export type Column = (typeof COLUMNS)[number]
 
-/** @param hasLabel whether records name their partition: `topic` and `partition` are present then */
+/** @param hasLabel whether rows name their partition, with the columns `topic` and `partition` */
 export function columnsOf(hasLabel: boolean): readonly Column[] {
   return hasLabel ? COLUMNS : COLUMNS.slice(2)
 }
 
 /** Turns selected records into the bytes of a file. */
 export interface ExportWriter {
-  /** The beginning of the file. */
+  /** Returns the bytes at the beginning of the file. */
   begin(): Uint8Array
   /**
-   * Takes one record. Returns the pieces of what has been collected when it is enough, each valid until the next one or the next call.
+   * Adds one record. Once enough output has been buffered, returns it in chunks, each of which is
+   * valid until the next chunk or the next call.
    *
-   * @param from its partition, if records name it
+   * @param from the record's partition, if rows name it
    */
   add(
     view: RecordView,
     from: PartitionColumns | undefined,
   ): Iterable<string | Uint8Array> | undefined
   /**
-   * Takes up to `most` of a window's next rows at once, if that is faster, and returns how many. They are of the partition of the last
-   * record. The window does not move, and the next {@link add} returns their pieces.
+   * Adds up to `maxRows` of a window's next rows at once, if the writer has a faster way, and
+   * returns their number. They must belong to the partition of the last record. The window is not
+   * advanced, and the next {@link add} returns their output.
    */
   addRows?(window: RecordWindow, most: number): number
-  /** What waits. */
+  /** Returns the output that is still buffered. */
   flush(): Uint8Array
-  /** The end of the file, after what {@link flush} returned. */
+  /** Returns the bytes at the end of the file, which follow those of {@link flush}. */
   end(): Uint8Array
-  /** Present if other writers can make parts of the file. */
+  /** Present if the writers of worker threads can produce parts of the file. */
   readonly pieces?: WriterPieces | undefined
 }
 
-/** Says how to make a writer, as plain data. */
+/** The settings from which a worker thread creates the same writer, as plain data. */
 export interface WriterJob {
   readonly format: string
 }
 
-/** How a writer takes what a worker's writer has made of a piece. */
+/**
+ * The hooks through which a writer takes over the output that a worker's writer has produced for a
+ * piece.
+ */
 export interface WriterPieces extends Pick<PieceOutput, 'sizing' | 'needsNext'> {
-  /** Returns the same object for as long as the job holds, and undefined while the writer needs the records. */
+  /**
+   * Returns the job for workers, which stays the same object for as long as it is valid. Returns
+   * undefined while the writer must see the records itself.
+   */
   job(): WriterJob | undefined
-  /** Ends a piece, whichever thread has read it, and returns what has to be written before the next one. */
+  /**
+   * Ends a piece, whichever thread has read it, and returns the bytes that must be written before
+   * the next one.
+   */
   cut(): Uint8Array
-  /** In a worker, after the flush that ends a piece. */
+  /**
+   * Returns the metadata that the main thread needs to join a piece. A worker calls it after the
+   * piece's flush.
+   */
   takeFacts?(): unknown
+  /** Whether a worker's piece can be used. If not, the main thread reads that piece itself. */
   accepts?(facts: unknown, isLast: boolean): boolean
-  /** The caller writes the bytes of the piece next. */
+  /** Accounts for a worker's piece, whose bytes the caller writes next. */
   join?(piece: JoinedPiece): void
 }
 
@@ -90,11 +114,14 @@ export interface JoinedPiece {
   readonly lastOffset: bigint | null
 }
 
-/** Bytes that come together before they are written. */
+/** The amount of text that is buffered before it is written. */
 const CHUNK_BYTES = 256 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** The writer of a format of text, from what it writes for a record and around all of them. */
+/**
+ * Returns the writer of a text format, given the function that writes a record and the text at the
+ * beginning and the end of the file.
+ */
 export function textWriter(format: {
   readonly begin: string
   readonly write: (out: TextBuffer, view: RecordView, from: PartitionColumns | undefined) => void
@@ -108,7 +135,7 @@ export function textWriter(format: {
     add: (view, from) => {
       if (isTaken) out.clear()
       format.write(out, view, from)
-      // Large text is not kept: it may be in memory that the next batch uses again.
+      // Large text is returned at once, because it may refer to memory that the next batch reuses.
       isTaken = out.length >= CHUNK_BYTES || out.hasLarge
       return isTaken ? out.parts() : undefined
     },
@@ -126,7 +153,7 @@ export function textWriter(format: {
   }
 }
 
-/** Lets workers make parts of a text whose rows do not depend on each other. */
+/** Adds the hooks for worker threads to a text writer whose rows do not depend on each other. */
 export function withTextPieces(writer: ExportWriter, job: WriterJob): ExportWriter {
   const pieces = { sizing: { scale: TEXT_SCALE }, job: () => job, cut: () => writer.flush() }
   return { ...writer, pieces }

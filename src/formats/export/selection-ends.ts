@@ -1,16 +1,22 @@
+/**
+ * Keeps an export that reads its records several times (formats/export/type-passes.ts) from failing
+ * at damage that lies behind the selected records. The passes that learn the column types may read
+ * further than the last pass, which writes the file.
+ */
 import type { KafkatsError } from '../../base/errors.ts'
 import type { ReadEvent } from '../../sources/read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../../sources/read/record-source.ts'
 import { watchedSource } from '../../sources/read/watched-source.ts'
 
 /**
- * The faults that hide no selected batch: a torn tail, and damage that begins at the end offset. A pass that learns types ends there
- * without an error. The export fails for one only if its last pass, which ends at the last selected record, meets it too.
+ * Handles the faults that hide no selected batch: a torn tail, and damage that begins at the end
+ * offset. A pass that learns types ends at such a fault without an error. The export fails only if
+ * its last pass, which ends at the last selected record, meets the fault too.
  */
 export class SelectionEnds {
   hasFault = false
   readonly #endOffset: bigint | undefined
-  /** The torn tails that only the passes for types have met, by file. */
+  /** The torn tails that only the type passes have found, keyed by file. */
   readonly #tails = new Map<string | undefined, KafkatsError>()
 
   constructor(endOffset: bigint | undefined) {
@@ -24,6 +30,9 @@ export class SelectionEnds {
     )
   }
 
+  /**
+   * Wraps a source for a type pass, so that it ends silently at such a fault and sets `hasFault`.
+   */
   forTypes(source: RecordSource): RecordSource {
     return derivedSource(source, {
       selectsLast: source.selectsLast,
@@ -37,7 +46,8 @@ export class SelectionEnds {
             this.#tails.set(event.error.file, event.error)
             hasEnded = true
           } else if (end !== undefined) {
-            // Damage may have no offset or a false one, so the batch before it counts too.
+            // Damage may have no offset or a false one, so the end of the preceding batch is
+            // checked too.
             if (event?.kind === 'batch') isAtEndOffset = event.batch.lastOffset + 1n >= end
             hasEnded = event?.kind === 'damage' && (isAtEndOffset || event.error.offset === end)
           }
@@ -53,7 +63,8 @@ export class SelectionEnds {
             const event = pass.next()
             return event instanceof Promise ? event.then(judged) : judged(event)
           },
-          // With an end offset, each batch has to be judged.
+          // With an end offset each batch has to be checked, so no window of several batches is
+          // offered.
           nextWindow: () =>
             hasEnded || this.#endOffset !== undefined ? undefined : pass.nextWindow(),
           refresh: () => pass.refresh(),
@@ -63,6 +74,10 @@ export class SelectionEnds {
     })
   }
 
+  /**
+   * Wraps a source for the last pass. A torn tail that this pass reports itself is removed from
+   * `notes`.
+   */
   forLastPass(source: RecordSource): RecordSource {
     return watchedSource(source, (event) => {
       if (event.kind === 'tail') this.#tails.delete(event.error.file)

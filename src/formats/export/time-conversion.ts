@@ -1,3 +1,8 @@
+/**
+ * Converts the times in decoded values to the unit of their exported column. That is needed if
+ * versions of a schema use different units, and for Debezium's times that are text or infinite. It
+ * also finds the values that overflow such a column.
+ */
 import {
   INFINITE_NANOS,
   nanosOfCount,
@@ -13,14 +18,23 @@ import {
 } from '../decode/column-type.ts'
 import { doesNotFit } from './leaf-types.ts'
 
-/** DuckDB takes the largest number and its negative for infinite times. */
+/**
+ * The numbers that stand for an infinite timestamp and an infinite date. DuckDB reads the largest
+ * value and its negative that way.
+ */
 export const INFINITE_COUNT = 2n ** 63n - 1n
 export const INFINITE_DAYS = 2 ** 31 - 1
 
-/** Takes a value that is not null, and returns a copy. Throws InvalidInputError. */
+/**
+ * Returns a converted copy of a value that is not null. Throws InvalidInputError if a time does not
+ * fit its column.
+ */
 export type Conversion = (value: unknown) => unknown
 
-/** Gives the times of a schema's values the units of their columns; undefined if they have them. */
+/**
+ * Returns the function that converts the times in values of the type `from` to the units of the
+ * column type `to`, or undefined if none needs converting.
+ */
 export function findConversion(
   from: ColumnType,
   to: ColumnType | undefined,
@@ -62,7 +76,10 @@ function timeConversion(from: TimeType, to: TimeType, needsOneDay: boolean): Con
   }
 }
 
-/** The number that stands for a stored time in a column; undefined if there is none in 64 bits. */
+/**
+ * Returns a stored time as a count in the column's unit, or undefined if it cannot be parsed or
+ * does not fit into 64 bits.
+ */
 function findCount(value: unknown, from: TimeType, { kind, unit }: TimeType): bigint | undefined {
   const stored = value as string | number | bigint
   const nanos =
@@ -78,20 +95,29 @@ function isTimeOfDay({ kind, isDuration }: ColumnType): boolean {
   return kind === 'time' && isDuration !== true
 }
 
-/** PostgreSQL and DuckDB take 24:00 for the end of the day. */
+/**
+ * Whether a time of day is valid. That includes 24:00, which PostgreSQL and DuckDB accept as the
+ * end of the day.
+ */
 function isInOneDay(count: bigint, { unit }: TimeType): boolean {
   return count >= 0n && count * UNIT_NANOS[unit] <= UNIT_NANOS.DAYS
 }
 
-/** Whether a column gives the times of some schema another unit. */
+/** Whether any column of a type converts the times of some schema to another unit. */
 export const convertsTimeUnit = anyColumnTest(({ units }) => units === 'converted')
 
-/** Whether a column may be too narrow for a time or a long that its schemas allow. */
+/** Whether any column of a type may be too narrow for a time or a long that its schemas allow. */
 export const mayOverflow = anyColumnTest(
   (type) => convertsTimeUnit(type) || isTimeOfDay(type) || type.takesLongs === true,
 )
 
-/** The type `to`, except that a column keeps the stored times if this value overflows its unit, and has numbers if it overflows a day. */
+/**
+ * Returns `to`, changed where `value` would overflow it. A column whose unit is too fine keeps the
+ * stored times instead, a time of day outside one day makes its column plain numbers, and a long
+ * that a double cannot hold makes it JSON.
+ *
+ * @param from the type of the value in its own schema
+ */
 export function typeWithoutOverflow(value: unknown, from: ColumnType, to: ColumnType): ColumnType {
   if (value === null || value === undefined || !mayOverflow(to)) return to
   if (from.kind === 'list' && to.kind === 'list') {

@@ -11,8 +11,13 @@ import type { LeafColumn } from './parquet-column.ts'
 import { type Conversion, findConversion } from './time-conversion.ts'
 
 /**
- * Decoded values are taken apart into the leaves of a Parquet schema: a record becomes a group, and a list a repeated group. Every
- * element may be absent, so the definition level of a null is the number of elements above it.
+ * Splits decoded keys or values into the leaf columns of a Parquet schema. An object becomes a
+ * group, and a list a repeated group. Every element is optional, so the definition level of a null
+ * is the number of elements above it.
+ *
+ * JSON is split by a loop in WebAssembly where possible (formats/export/column-loop.ts), and
+ * otherwise by the tree of `Field` objects here. Both buffer rows, so one is flushed before the
+ * other continues.
  *
  * Format: https://parquet.apache.org/docs/file-format/nestedencoding/
  */
@@ -23,19 +28,22 @@ type Path = readonly SchemaElement[]
 
 export type FieldNulls = LoopField['nulls']
 
-/** The column of decoded keys or values. */
+/** The top-level column of the decoded keys or of the decoded values, with all leaves below it. */
 export class TypedColumn {
   readonly schema: SchemaElement[] = []
   /** The paths of the leaves that hold JSON as text. */
   readonly jsonColumns: string[][] = []
-  /** The levels in the row group that lists have caused. Each item has one in every leaf below it, however few fields it has. */
+  /**
+   * The number of levels that lists have added to the current row group. Each item adds one to
+   * every leaf below the list, however few fields it has.
+   */
   listLevels = 0
   readonly #members = new Map<Field, string[]>()
   readonly #leaves: LeafColumn[] = []
   readonly #newLeaf: (path: Path) => LeafColumn
   readonly #root: Field
   readonly #type: ColumnType
-  /** By the type of a schema; null if its values need none. */
+  /** The conversion of times for each schema's type, or null if its values need none. */
   readonly #conversions = new WeakMap<ColumnType, Conversion | null>()
   readonly #fits: (decoded: unknown) => boolean
   readonly #loopFields: LoopField[] = []
@@ -54,7 +62,10 @@ export class TypedColumn {
     this.#root = this.#field(name, type, [])
   }
 
-  /** Takes what a decoder has returned, which must fit the type unless that is a guess. Returns false if the guess proves wrong. */
+  /**
+   * Adds a decoder's result as a row. It must fit the type, unless that is a guess. Returns false,
+   * and adds nothing, if the guess proves wrong.
+   */
   add(decoded: unknown): boolean {
     const isJson = decoded instanceof JsonValue
     if ((isJson || decoded === undefined) && this.#addInLoop(decoded)) return true
@@ -87,13 +98,16 @@ export class TypedColumn {
       this.#loop = findColumnLoop(this.#loopFields, isTyped)
     }
     const levels = this.#loop?.add(json) ?? -1
-    // The loop may only have been full.
+    // The loop may only have been full, so it is tried again after a flush.
     if (levels === -1) return this.#flushLoop() && this.#addInLoop(json)
     this.listLevels += levels
     return true
   }
 
-  /** Returns whether the loop had rows. The nulls that the fields have counted come before them. */
+  /**
+   * Passes the loop's rows to the leaves, and returns whether it had any. The nulls that the fields
+   * have buffered are older, and go first.
+   */
   #flushLoop(): boolean {
     if (this.#loop?.hasRows !== true) return false
     this.#root.flush()
@@ -108,7 +122,9 @@ export class TypedColumn {
     this.#hasJson = false
   }
 
-  /** The leaves in the order of the schema, with all rows so far, which end a row group. */
+  /**
+   * Flushes all rows and returns the leaves in the order of the schema. Call it to end a row group.
+   */
   leaves(): readonly LeafColumn[] {
     this.#closeLoop()
     this.#root.flush()
@@ -116,7 +132,7 @@ export class TypedColumn {
     return this.#leaves
   }
 
-  /** Returns which kinds of nulls each field has had, and forgets them. */
+  /** Returns whether each field has been absent or null in any row, and resets these flags. */
   takeNulls(): FieldNulls[] {
     return Array.from(this.#members.keys(), (field) => {
       const { wasAbsent, wasNull } = field
@@ -125,7 +141,10 @@ export class TypedColumn {
     })
   }
 
-  /** Takes what {@link takeNulls} has returned for another column of the same type. */
+  /**
+   * Merges the result of {@link takeNulls} of another column with the same type, such as a
+   * worker's.
+   */
   addNulls(nulls: readonly FieldNulls[]): void {
     for (const [index, field] of [...this.#members.keys()].entries()) {
       field.wasAbsent ||= nulls[index]?.wasAbsent === true
@@ -133,7 +152,10 @@ export class TypedColumn {
     }
   }
 
-  /** The paths of the fields whose nulls all stand for a field that its object lacks. */
+  /**
+   * Returns the paths of the fields that were absent from some objects and never null, so that an
+   * import can omit them again.
+   */
   absentFields(): string[][] {
     return [...this.#members].flatMap(([field, path]) =>
       field.wasAbsent && !field.wasNull ? [path] : [],
@@ -194,14 +216,20 @@ export class TypedColumn {
   }
 }
 
-/** What a field holds. It takes a value that is not null as an object, or as a range of checked JSON without blanks. */
+/**
+ * The content of a field: a leaf, a list or an object. It takes a value that is not null, either
+ * parsed or as a range of valid JSON without whitespace.
+ */
 interface Content {
   readonly below: readonly (Field | LeafColumn)[]
   readonly add: (value: unknown, repetition: number) => void
   readonly addJson: (bytes: Buffer, start: number, end: number, repetition: number) => void
 }
 
-/** A field counts equal nulls and passes them on together, so an absent object costs the same however many leaves it has. */
+/**
+ * A node of the schema. It counts consecutive nulls with equal levels and passes them down
+ * together, so an absent object costs the same however many leaves it has.
+ */
 class Field {
   wasAbsent = false
   wasNull = false
@@ -245,7 +273,7 @@ class Field {
     this.#nullCount += count
   }
 
-  /** Passes all nulls down to the leaves. */
+  /** Passes all buffered nulls down to the leaves. */
   flush(): void {
     if (this.#nullCount > 0) this.#passNulls()
     for (const each of this.#content.below) if (each instanceof Field) each.flush()
@@ -275,7 +303,7 @@ function listDepthOf(path: Path): number {
   return path.filter((each) => each.repetition_type === 'REPEATED').length
 }
 
-/** @param path down to the repeated group */
+/** @param path the schema elements down to and including the repeated group */
 function listContent(item: Field, path: Path, onItems: (count: number) => void): Content {
   const empty = path.length - 1
   const continued = listDepthOf(path)
@@ -309,7 +337,7 @@ function recordContent(type: RecordType, fields: readonly Field[]): Content {
     below: fields,
     add: (value, repetition) => {
       const record = value as Record<string, unknown>
-      // An object inherits names such as `constructor`.
+      // Only own properties count, because an object inherits names such as `constructor`.
       names.forEach((name, i) =>
         fields[i]?.add(Object.hasOwn(record, name) ? record[name] : undefined, repetition),
       )

@@ -1,3 +1,7 @@
+/**
+ * Writes a command's output to something other than a regular file: a pipe, a device, or an
+ * inherited descriptor such as `/dev/stdout`. `OutputPath` decides when this applies.
+ */
 import {
   closeSync,
   constants,
@@ -27,7 +31,10 @@ const DESCRIPTOR_PATH = /^\/(?:dev|proc\/(\d+)(?:\/task\/\d+)?)\/fd\/(\d+)$/
 const DESCRIPTORS_DIR = '/proc/self/fd'
 const MAX_PAUSE_MS = 50
 
-/** The descriptor that a path such as `/dev/stdout` stands for; `foreign` for one of another process. */
+/**
+ * Returns the descriptor that a path such as `/dev/stdout` stands for, `foreign` if it belongs to
+ * another process, or undefined for an ordinary path.
+ */
 export function findDescriptor(path: string): number | 'foreign' | undefined {
   for (const name of linkChain(path)) {
     const [, pid = process.pid, fd] = DESCRIPTOR_PATH.exec(inRealDirectory(name)) ?? []
@@ -37,8 +44,9 @@ export function findDescriptor(path: string): number | 'foreign' | undefined {
 }
 
 /**
- * Whether a path stands for a descriptor that no redirection has opened for writing. Node.js has event queues of its own, and
- * pipes of which it holds both ends. Only Linux shows this.
+ * Whether a path stands for a descriptor that the shell has not redirected for writing. Such a
+ * number may belong to Node.js, which has event queues of its own, and pipes of which it holds both
+ * ends. This can be detected only on Linux.
  */
 export function lacksRedirection(path: string): boolean {
   const fd = findDescriptor(path)
@@ -56,13 +64,19 @@ export function lacksRedirection(path: string): boolean {
   )
 }
 
-/** A pipe, a device or an open descriptor. What was written cannot be taken back. */
+/**
+ * An output that is a pipe, a device or an open descriptor. Bytes that are written cannot be taken
+ * back, so `commit` and `discard` only close it.
+ */
 export class DirectOutput {
   readonly #path: string
   readonly #fd: number
   readonly #ownsDescriptor: boolean
   readonly #signal: AbortSignal | undefined
-  /** Present for a terminal, on which control characters are escaped. */
+  /**
+   * The UTF-8 decoder for a terminal, on which control characters are escaped. Other outputs have
+   * none.
+   */
   readonly #decoder: StringDecoder | undefined
   #size = 0
   #isClosed = false
@@ -75,7 +89,10 @@ export class DirectOutput {
     this.#decoder = isatty(fd) ? new StringDecoder() : undefined
   }
 
-  /** Waits until a named pipe has a reader. The signal makes this and `write` reject while they wait. */
+  /**
+   * Opens the output, and waits until a named pipe has a reader. The signal makes this method and
+   * `write` reject while they wait.
+   */
   static async open(path: string, signal: AbortSignal | undefined): Promise<DirectOutput> {
     const inherited = findDescriptor(path)
     if (typeof inherited === 'number') return new DirectOutput(path, inherited, false, signal)
@@ -95,7 +112,7 @@ export class DirectOutput {
     return this.#isClosed
   }
 
-  /** The bytes that were written. */
+  /** The number of bytes that were written. */
   get size(): number {
     return this.#size
   }
@@ -123,7 +140,10 @@ export class DirectOutput {
   }
 }
 
-/** Polls, because a call that blocks, even in another thread, would keep the process from ending. */
+/**
+ * Repeats a system call for as long as it fails with `code`. It polls because a blocking call, even
+ * in another thread, would keep the process from exiting.
+ */
 async function repeatWhile(
   code: string,
   call: () => number,

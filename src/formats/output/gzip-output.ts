@@ -1,3 +1,7 @@
+/**
+ * Compresses an output file with gzip on several threads. The data is divided into parts that are
+ * deflated independently and then concatenated.
+ */
 import { crc32 } from '../../base/bytes/checksum.ts'
 import { joinedCrc32 } from '../../base/bytes/joined-crc.ts'
 import { unpooledBuffer } from '../../base/platform/allocation.ts'
@@ -7,15 +11,18 @@ import type { OutputFile } from './output-path.ts'
 
 const PART_BYTES = 256 * 1024
 
-/** The body of a gzip member. Its parts have one size however the bytes are written, and several threads can compress them. */
+/**
+ * The deflate stream of a gzip member, without its header and trailer. It is divided into parts of
+ * a fixed size, so the result does not depend on the sizes of the writes.
+ */
 export class GzipBody {
-  /** Of all parts that have ended. */
+  /** The CRC-32 and the uncompressed size of all parts that have ended. */
   sum: GzipSum = { crc: 0, size: 0 }
   readonly #take: (part: Buffer) => void
   readonly #plain = unpooledBuffer(PART_BYTES)
   #length = 0
 
-  /** @param take has to copy what it keeps */
+  /** @param take receives each compressed part, and must copy any bytes that it keeps */
   constructor(take: (part: Buffer) => void) {
     this.#take = take
   }
@@ -36,7 +43,7 @@ export class GzipBody {
     codecPool.compress({ codec: 'gzip', isGzipPart: true }, bytes, this.#take)
   }
 
-  /** Passes on all that was written. */
+  /** Ends the current part, and waits until `take` has received all parts. */
   flush(): void {
     this.endPart()
     codecPool.finish()
@@ -59,7 +66,10 @@ export class GzipOutput {
     return this.#writeWaiting()
   }
 
-  /** Adds what another {@link GzipBody} has made. */
+  /**
+   * Appends the compressed parts that another {@link GzipBody} has made, such as a worker's. `sum`
+   * describes their uncompressed bytes.
+   */
   join(parts: Uint8Array, sum: GzipSum): Promise<void> {
     const { body } = this
     body.flush()
@@ -68,7 +78,7 @@ export class GzipOutput {
     return this.#writeWaiting()
   }
 
-  /** Begins the member again, for a file that is emptied. */
+  /** Starts the member again. The caller must empty the file. */
   restart(): void {
     this.body.flush()
     this.body.sum = { crc: 0, size: 0 }
@@ -81,7 +91,10 @@ export class GzipOutput {
     return this.#writeWaiting()
   }
 
-  /** Nothing is written after a failure, because the file would then have a gap. */
+  /**
+   * Writes the queued bytes. Nothing is written after a failure, because the file would then have a
+   * gap.
+   */
   async #writeWaiting(): Promise<void> {
     if (this.#hasFailed) return
     this.#hasFailed = true

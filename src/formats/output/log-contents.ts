@@ -1,4 +1,7 @@
-/** Tells from its first bytes whether a file holds a part of a log or an earlier output. */
+/**
+ * Decides from its first bytes whether a file holds data of a log, which an output must never
+ * overwrite, or looks like an earlier output.
+ */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 import { constants, gunzipSync } from 'node:zlib'
@@ -13,23 +16,31 @@ import { isZeroBytes } from '../../storage/index.ts'
 const HEAD_BYTES = 64 * 1024
 const OUTPUT_HEAD_BYTES = 64
 const PARQUET_MAGIC = 'PAR1'
-/** Tar and zip put the name before each entry. This matches Kafka's and Redpanda's numbered files. */
+/**
+ * Matches the names of Kafka's and Redpanda's numbered files in an archive. Tar and zip put the
+ * name before each entry.
+ */
 const ARCHIVED_NAME = /\d{20}[.-]|\d-v1\.log/
 
-/** Whether a file is a renamed or gzipped one of Kafka's, or an archive of logs. A link is not followed. */
+/**
+ * Whether a file is a renamed or gzipped file of a log, or an archive of logs. A symbolic link is
+ * not followed.
+ */
 export function hasLogContents(path: string): boolean {
   const head = inflated(headOf(path, HEAD_BYTES))
   if (head === undefined || head.length === 0 || isOutputHead(head)) return false
   if (isArchive(head)) return ARCHIVED_NAME.test(head.toString('latin1'))
   const name = basename(path).toLowerCase()
-  // A power failure can leave an output full of zeros, and another hard link keeps the bytes.
+  // Two kinds of files may be replaced unless they have a suffix of Kafka's: one that is all zeros,
+  // as an output can be after a power failure, and one whose bytes another hard link keeps.
   const isDispensable = isZeroBytes(head) || findEntry(path)?.nlink !== 1n
   if (isDispensable && splitName(name).suffix === undefined) return false
   const file = new ReadOnlyFile(path, {
     size: head.length,
     copy: (target, position) => void head.copy(target, 0, position),
   })
-  // The readers believe a name such as `a.log.csv`, but an export may have control characters after its first byte.
+  // The name is considered only if the first byte is zero. The readers trust a name such as
+  // `a.log.csv`, but that may be an export with control characters after its first byte.
   return findSuffix(head[0] === 0 ? name : '', file, head) !== undefined
 }
 
@@ -48,12 +59,15 @@ function inflated(head: Buffer | undefined): Buffer | undefined {
   try {
     return gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }).subarray(0, HEAD_BYTES)
   } catch {
-    // A damaged export must stay replaceable.
+    // A damaged gzip file counts as no log, so that a damaged export can be replaced.
     return undefined
   }
 }
 
-/** The first bytes of a regular file. */
+/**
+ * Returns up to `length` bytes from the start of a regular file, or undefined if there is no such
+ * file or it cannot be opened.
+ */
 function headOf(path: string, length: number): Buffer | undefined {
   const fd = findEntry(path)?.isFile() === true ? ifReachable(() => openSync(path, 'r')) : undefined
   if (fd === undefined) return undefined

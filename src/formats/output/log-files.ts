@@ -1,4 +1,7 @@
-/** Tells the files that belong to a log from the ordinary ones that may lie beside them. */
+/**
+ * Distinguishes the files that belong to a log from ordinary files beside them, so that
+ * `OutputPath` never writes over the former.
+ */
 import { readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import {
@@ -34,12 +37,18 @@ import {
 import { beginsLikeOutput, hasLogContents } from './log-contents.ts'
 
 const RESERVED_NAMES = [...FIXED_NAMES, WATERMARK_NAME]
-/** These follow the name of a file that is being rewritten, or that a repair has kept. */
+/**
+ * Matches the suffix that follows the name of a file that is being rewritten, or that a repair has
+ * kept as a backup.
+ */
 const COPY_SUFFIX = /\.(?:tmp|from-\d+|kafkats-cut-[^.]+)$/
 const BACKUP_NAMES = [BACKUP_MANIFEST_NAME, BACKUP_UNFINISHED_NAME, RESTORED_NAME]
 const TIERED_SUFFIXES = [MANIFEST_SUFFIX, INDEXES_SUFFIX, EPOCHS_SUFFIX]
 
-/** Whether a name belongs to a log, a log directory or a backup, or would if the file were created. A link is not followed. */
+/**
+ * Whether a path belongs to a log, a log directory or a backup, or would if the file were created.
+ * A symbolic link is not followed.
+ */
 export function isLogFile(given: string): boolean {
   const path = inRealDirectory(given)
   const dir = dirname(path)
@@ -48,21 +57,24 @@ export function isLogFile(given: string): boolean {
   if (isReserved(name)) return true
   if (basename(dir).startsWith(BACKUP_FOLDER_PREFIX) && BACKUP_NAMES.includes(name)) return true
   if (findFile(path)?.isDirectory() === true) return isPartition(path)
-  // A partition may be a link to a directory of any name.
+  // A partition directory may be a link to a directory of any name, so both names are checked.
   const dirs = [dir, inRealDirectory(dirname(given))]
   if (name === PARTITION_LOCK_NAME) return isDataRoot(diskFileSystem, dir) || dirs.some(isPartition)
   if (isNumbered(name)) return dirs.some(isPartition) || holdsSegments(dir)
   return (hasLoadedSuffix(basename(path)) && dirs.some(isPartition)) || hasLogContents(path)
 }
 
-/** Whether a file would count by its name alone if its directory were read as gzipped or renamed segments. */
+/**
+ * Whether a file's name alone would make it part of the log if its directory were read as a set of
+ * gzipped or renamed segments.
+ */
 export function isJoinedByName(path: string): boolean {
   const name = basename(path).toLowerCase().replace(/\.gz$/, '')
   const dir = dirname(path)
   return parseFileName(name) !== undefined && lacksSegments(dir, diskFileSystem)
 }
 
-/** Whether a name means the same in every directory. */
+/** Whether a name belongs to Kafka's or kafkats's own files in whatever directory it occurs. */
 function isReserved(name: string): boolean {
   if (RESERVED_NAMES.includes(name) || isOwnFileName(name)) return true
   const { segmentId, suffix = '' } = parseObjectName(name) ?? {}
@@ -73,12 +85,18 @@ function isNumbered(name: string): boolean {
   return parseFileName(name) !== undefined || isRedpandaName(name)
 }
 
-/** The name alone does not tell, because `run-1` has the same form, and a log can have any. */
+/**
+ * Whether `dir` is a partition directory. Its name alone is not enough, because `run-1` has the
+ * same form, and a log can have any name.
+ */
 function isPartition(dir: string): boolean {
   return isPartitionByTwoFacts(diskFileSystem, dir, holdsSegments)
 }
 
-/** A script may name its exports after the segments. Unlike an empty export, an empty segment has indexes or leader epochs beside it. */
+/**
+ * Whether a directory has real segment files, and not just exports that a script has named after
+ * segments. Unlike an empty export, an empty segment has indexes or leader epochs beside it.
+ */
 function holdsSegments(dir: string): boolean {
   return (ifReachable(() => readdirSync(dir)) ?? []).some((entry) => {
     const [name, path] = [entry.replace(COPY_SUFFIX, ''), join(dir, entry)]

@@ -25,37 +25,47 @@ const OTHER_NAME_HINT = 'name another file for the output'
 export type OutputFile = PartialFile | DirectOutput
 
 export interface OutputOptions {
-  /** Replace the file, or the symbolic link, that has the name. */
+  /** Whether to replace the file, or the symbolic link, that has the name. */
   readonly force: boolean
-  /** Continue the file, or the one that a symbolic link names. */
+  /** Whether to continue the file, or the one that a symbolic link points to. */
   readonly resume?: boolean
-  /** Whether a hint may propose `resume`. */
+  /** Whether an error's hint may suggest `--resume`. */
   readonly isResumable?: boolean
-  /** Ends the wait for the reader of a pipe. */
+  /** Aborts the wait for the reader of a pipe. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** What an output is made of. */
+/** The logs from which an output is made. Their permissions limit those of a new file. */
 export interface OutputSource {
   origins(): readonly Origin[]
 }
 
-/** For an output that has nothing of a log. */
+/** The source of an output that contains no data of a log. */
 export const NO_LOG: OutputSource = { origins: () => [] }
 
-/** The one place that decides whether and how a command writes a file that the user has named. */
+/**
+ * Decides whether and how a command writes a file that the user has named. No other code makes that
+ * decision. It never writes over one of the command's inputs or a file of a log. A regular file is
+ * written as `NAME.partial`, and is renamed when it is complete.
+ */
 export class OutputPath {
   readonly path: string
-  /** It is a pipe, a device or an open descriptor, which is written into and never replaced or removed. */
+  /**
+   * Whether the path is a pipe, a device or an open descriptor, which is written into and never
+   * replaced or removed.
+   */
   readonly isDirect: boolean
   readonly #inputs: Inputs
   readonly #source: OutputSource
-  /** What the path led to when the command began. */
+  /** The status of the path's target when the command began, or undefined if it did not exist. */
   readonly #found: BigIntStats | undefined
 
   /**
-   * Changes nothing. Throws InvalidArgumentError for an input and for a file of a log.
-   * @param source a new file is no more readable than its logs
+   * Checks the path without changing anything. Throws InvalidArgumentError if it is one of the
+   * inputs or a file of a log.
+   *
+   * @param source the logs that the output is made from. A new file is no more readable than they
+   * are.
    */
   constructor(path: string, inputs: Inputs, source: OutputSource) {
     const found = findFile(path)
@@ -75,13 +85,14 @@ export class OutputPath {
     return (this.#found ?? findFile(partialPathOf(this.path))) !== undefined
   }
 
-  /** Whether the name is that of a directory, which need not exist. */
+  /** Whether the path names a directory, which need not exist. */
   get isDirectory(): boolean {
     return endsWithSeparator(this.path) || this.#found?.isDirectory() === true
   }
 
   /**
-   * Creates the directories that are missing. Throws InvalidArgumentError for a file that exists without `force` or `resume`, and StorageIoError if another command is
+   * Opens the output, and creates any missing directories. Throws InvalidArgumentError if the file
+   * exists and neither `force` nor `resume` is set, and StorageIoError if another command is
    * writing it.
    */
   async open(options: OutputOptions): Promise<OutputFile> {
@@ -99,10 +110,11 @@ export class OutputPath {
       return DirectOutput.open(path, options.signal)
     }
     if (!endsWithSeparator(path)) this.#makeDirectory(dirname(path))
-    // Only `force` spares what a link leads to, and no hint may propose to write there.
+    // `force` replaces a link and leaves its target alone. Otherwise the target is checked too, so
+    // that no hint suggests writing there.
     if (!force) this.#refuse(linkChain(path).slice(1))
     if (endsWithSeparator(path) || (force ? findEntry(path) : findFile(path))?.isDirectory()) {
-      // Without a flag, every name that exists is wrong usage.
+      // Without either flag, any name that exists is a usage error.
       const Refusal = force || resume ? StorageIoError : InvalidArgumentError
       throw new Refusal(`cannot write ${path}: it is a directory`, {
         file: path,
@@ -120,7 +132,10 @@ export class OutputPath {
     return PartialFile.create(path, this.#found, this.#readersAt(path))
   }
 
-  /** Begins a further file for the directory that the path names, and keeps other commands from adding one meanwhile. */
+  /**
+   * Opens a new file for the directory that the path names, and keeps other commands from adding
+   * one meanwhile.
+   */
   openInDirectory(): PartialFile {
     const dir = endsWithSeparator(this.path) ? this.path : this.path + sep
     this.#makeDirectory(dir)
@@ -129,12 +144,16 @@ export class OutputPath {
     return PartialFile.createFor({ dir, realDir }, this.#readersAt(partialPathOf(realDir)))
   }
 
-  /** Writes a text that is made after the opening, so that nobody waits for it in vain. An error leaves nothing behind. */
+  /**
+   * Opens the output, writes the text that `make` returns, and commits it. The output is opened
+   * first, so that a bad path fails before the slow work. An error leaves no file behind.
+   */
   async writeWhole<T extends { readonly text: string }>(
     options: Pick<OutputOptions, 'force' | 'signal'>,
     make: () => T | Promise<T>,
   ): Promise<T & { readonly bytes: number }> {
-    // What a killed command has left of a text is not worth keeping.
+    // A partial file that a killed command has left is not worth keeping, so it is replaced without
+    // `force`.
     const file = await this.open({
       ...options,
       force: options.force || findFile(this.path) === undefined,
@@ -149,7 +168,7 @@ export class OutputPath {
     }
   }
 
-  /** Removes the file, unless its name has become that of a log's file meanwhile. */
+  /** Removes the file, unless it is a direct output or has become a file of a log meanwhile. */
   remove(): void {
     if (!this.isDirect && !isLogFile(this.path)) rmSync(this.path, { force: true })
   }
@@ -165,7 +184,8 @@ export class OutputPath {
       )
     }
     makeDurableDirectory(diskFileSystem, dir)
-    // A path such as `new/../orders-0/x` leads somewhere only now.
+    // The check is repeated, because a path such as `new/../orders-0/x` can be resolved only once
+    // the directory exists.
     this.#check()
   }
 
@@ -186,6 +206,10 @@ export class OutputPath {
     this.#refuse(linkChain(path))
   }
 
+  /**
+   * Throws InvalidArgumentError if the inputs depend on one of these paths, or one is a file of a
+   * log.
+   */
   #refuse(names: readonly string[]): void {
     const input = names.find((name) => this.#inputs.dependOn(name))
     if (input !== undefined) throw inputError(input, OTHER_NAME_HINT)
@@ -209,7 +233,8 @@ export class OutputPath {
     this.#refuse([...linkChain(partialPathOf(target)), ...linkChain(begun)])
     if (target === path || findFile(begun) === undefined)
       return PartialFile.resume(target, this.#readersAt(target))
-    // `force` and earlier releases leave their partial file beside the link. One with other records was meant to replace the link.
+    // `force` and older releases leave their partial file beside the link. If it has other records
+    // than the target, it was meant to replace the link.
     return haveSameStart(begun, target)
       ? PartialFile.resume(target, this.#readersAt(target), path)
       : PartialFile.resume(path, this.#readersAt(path))

@@ -31,21 +31,26 @@ import {
 } from '../../storage/index.ts'
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } = constants
-/** Follows the name of an output in that of a copy. It is as long as `.partial`, so that both fit the limit of a name. */
+/**
+ * Matches the suffix that a temporary copy adds to the name of an output. It is as long as
+ * `.partial`, so that both fit the same limit of a name's length.
+ */
 const COPY_SUFFIX = /^\.~[0-9a-f]{6}$/
 const PIECE_BYTES = 1024 * 1024
 const OWNER_ONLY = 0o600
 
-/** The name of an output until it is complete. */
+/** Returns the name that an output has until it is complete. */
 export function partialPathOf(path: string): string {
   return `${path}.partial`
 }
 
 /**
- * A file that gets its name when it is complete; until then it is `NAME.partial`. Open it through `OutputPath`.
+ * An output file that is named `NAME.partial` until {@link commit} renames it. Open it through
+ * `OutputPath`.
  *
- * Two commands never write into one file. The system's lock refuses the second. Where there is no such lock, the second makes a file
- * of its own, and the first fails when it finds that under the name.
+ * Two commands never write into the same file. A POSIX lock makes the second one fail. Where there
+ * are no such locks, the second command replaces the partial file with its own, and the first fails
+ * at its commit.
  */
 export class PartialFile {
   readonly path: string
@@ -54,12 +59,15 @@ export class PartialFile {
   #isLocked = false
   #isNew = true
   #position = 0
-  /** The file whose owner and mode this one gets. */
+  /** The status of the file that is replaced, whose owner and mode this file inherits. */
   readonly #replaced: BigIntStats | undefined
-  /** Undefined if a complete file is replaced, whose mode the user has chosen. */
+  /**
+   * The limit that the source logs put on who may read the file. It is undefined if a complete file
+   * is replaced, whose mode the user has chosen.
+   */
   readonly #readers: Readers | undefined
 
-  /** Holds the partial file that exists, without changing it. */
+  /** Opens and locks the partial file if one exists, without changing it. */
   private constructor(path: string, replaced: BigIntStats | undefined, readers?: Readers) {
     this.path = path
     this.partialPath = partialPathOf(path)
@@ -79,15 +87,16 @@ export class PartialFile {
     })
   }
 
-  /** Begins an empty file. Throws StorageIoError if another command is writing it. */
+  /** Creates an empty partial file. Throws StorageIoError if another command is writing it. */
   static create(path: string, replaced: BigIntStats | undefined, readers: Readers): PartialFile {
     const file = new PartialFile(path, replaced, readers)
     return file.#orClose(() => file.#renew())
   }
 
   /**
-   * Begins a file for a directory, which gets its name in {@link commit}. Until then it is `DIR.partial`, because Polars and a glob
-   * such as `DIR/*` read hidden files too. Where it cannot leave the directory, as on a volume of its own, it is `DIR/.partial`.
+   * Creates a partial file for a directory, whose final name is given to {@link commit}. Until then
+   * it is `DIR.partial`, outside the directory, because Polars and a glob such as `DIR/*` read
+   * hidden files too. If it cannot be moved out, as on a separate volume, it is `DIR/.partial`.
    * Throws StorageIoError if another command is writing either.
    *
    * @param names the directory with a separator at its end, and its real path without one
@@ -96,7 +105,8 @@ export class PartialFile {
     names: { readonly dir: string; readonly realDir: string },
     readers: Readers,
   ): PartialFile {
-    // The file begins inside, so that it inherits the directory's group and access list, and its lock covers the move.
+    // The file is created inside, so that it inherits the directory's group and access list, and
+    // its lock covers the move.
     const file = PartialFile.create(names.dir, undefined, readers)
     try {
       closeAfter(new PartialFile(names.realDir, undefined), ({ partialPath }) =>
@@ -110,8 +120,10 @@ export class PartialFile {
   }
 
   /**
-   * Continues the partial file, or else a copy of the complete one. Throws as {@link create} does.
-   * @param link a link to `path`, whose partial file is taken over
+   * Continues the partial file if there is one, and otherwise a copy of the complete file. Throws
+   * as {@link create} does.
+   *
+   * @param link a symbolic link to `path`, whose partial file is taken over
    */
   static resume(path: string, readers: Readers, link?: string): PartialFile {
     const begun = link === undefined ? undefined : new PartialFile(link, undefined)
@@ -126,7 +138,7 @@ export class PartialFile {
     }
   }
 
-  /** There was no unfinished export before. */
+  /** Whether this command began the partial file, and did not take over an unfinished one. */
   get isNew(): boolean {
     return this.#isNew
   }
@@ -135,17 +147,17 @@ export class PartialFile {
     return this.#fd === undefined
   }
 
-  /** In bytes. */
+  /** The size of the file in bytes. */
   get size(): number {
     return this.#position
   }
 
-  /** Fewer bytes at the end of the file. */
+  /** Reads `length` bytes, or fewer at the end of the file. */
   bytesAt(position: number, length: number): Buffer {
     return readAt(this.#openFd, position, length)
   }
 
-  /** Cuts the file, after its last whole record. */
+  /** Truncates the file, and continues writing at its new end. */
   cut(size: number): void {
     ftruncateSync(this.#openFd, size)
     this.#position = size
@@ -160,8 +172,10 @@ export class PartialFile {
   }
 
   /**
-   * The contents are on the disk before the file gets its name, and the name before this returns.
-   * @param path the name of a file that was made by {@link createFor}
+   * Syncs the file, renames it to its final name and closes it. The new name is durable when this
+   * returns.
+   *
+   * @param path the final name, for a file that {@link createFor} has made
    */
   commit(path = this.path): void {
     this.#keepPermissions(0)
@@ -181,14 +195,14 @@ export class PartialFile {
     diskFileSystem.syncDirectory(dirname(path))
   }
 
-  /** Keeps `NAME.partial`. */
+  /** Closes the file, and keeps `NAME.partial`. */
   close(): void {
     const fd = this.#fd
     this.#fd = undefined
     if (fd !== undefined) closeSync(fd)
   }
 
-  /** Removes `NAME.partial`. */
+  /** Closes the file and removes `NAME.partial`, unless another command has replaced it. */
   discard(): void {
     try {
       if (!this.#isAt(this.partialPath)) return
@@ -230,7 +244,10 @@ export class PartialFile {
     this.#position = fstatSync(this.#openFd).size
   }
 
-  /** Makes a new file instead of emptying the old one, which may have another name or another writer. */
+  /**
+   * Replaces the partial file with a new, empty one. The old one is not emptied, because it may
+   * have another hard link or another writer.
+   */
   #renew(): void {
     if (findEntry(this.partialPath)?.isSymbolicLink() === true) unlinkSync(this.partialPath)
     this.discard()
@@ -238,6 +255,7 @@ export class PartialFile {
     this.#keepPermissions(OWNER_ONLY)
   }
 
+  /** Atomically replaces the partial file with a synced copy of `from`, and opens that. */
   #becomeCopyOf(from: string): void {
     const copy = `${this.path}.~${randomBytes(3).toString('hex')}`
     try {
@@ -259,7 +277,7 @@ export class PartialFile {
     }
   }
 
-  /** Opens and locks a file. */
+  /** Opens and locks a file. Throws StorageIoError if another command has it. */
   #hold(name: string, flags: number): void {
     try {
       const mode = this.#replaced === undefined ? this.#readers?.fileMode : OWNER_ONLY
@@ -269,22 +287,30 @@ export class PartialFile {
     }
     const lock = tryPosixLock(this.#fd)
     this.#isLocked = lock === 'acquired'
-    // The last owner of the lock may have renamed the file since it was opened.
+    // The previous owner of the lock may have renamed the file since it was opened here.
     if (lock === 'held' || !this.#isAt(name)) throw busyError(this.path)
   }
 
+  /** Whether `name` still refers to the open file. */
   #isAt(name: string): boolean {
     return (
       this.#fd !== undefined && isSameFile(fstatSync(this.#fd, { bigint: true }), findEntry(name))
     )
   }
 
-  /** A lock must last until the name has changed. Windows has none, and replaces no open file. */
+  /**
+   * Closes the file before a rename or removal, unless it is locked. A lock must last until the
+   * name has changed. Windows has no such lock, and cannot replace an open file.
+   */
   #closeUnlessLocked(): void {
     if (!this.#isLocked) this.close()
   }
 
-  /** @param added bits without which the owner could not continue the file */
+  /**
+   * Gives the file the owner and mode of the one that it replaces, within the limit of `#readers`.
+   *
+   * @param added further mode bits, without which the owner could not continue the file
+   */
   #keepPermissions(added: number): void {
     if (this.#replaced !== undefined) {
       const { uid, gid, mode } = this.#replaced
@@ -315,7 +341,7 @@ function busyError(file: string): StorageIoError {
   })
 }
 
-/** Removes the copies that killed commands have left. */
+/** Removes the temporary copies that killed commands have left. */
 function removeCopies(path: string): void {
   const start = basename(path)
   for (const name of ifReachable(() => readdirSync(dirname(path))) ?? []) {
@@ -335,12 +361,15 @@ function readAt(fd: number, position: number, length: number): Buffer {
   return bytes.subarray(0, size)
 }
 
-/** Whether a run was killed while it copied the complete file. To continue that copy would lose the records that have expired since. */
+/**
+ * Whether the partial file is an incomplete copy of the complete one, which a killed run has left.
+ * Continuing that copy would lose the records that have expired from the log since.
+ */
 function isCutCopy(partial: string, path: string): boolean {
   return statSync(partial).size < (findFile(path)?.size ?? 0) && haveSameStart(partial, path)
 }
 
-/** Whether both are regular files, and one begins with all of the other. */
+/** Whether both paths are regular files, and the shorter one is a prefix of the other. */
 export function haveSameStart(a: string, b: string): boolean {
   if (![a, b].every((path) => findFile(path)?.isFile())) return false
   const size = Math.min(statSync(a).size, statSync(b).size)

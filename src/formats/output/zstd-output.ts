@@ -19,7 +19,7 @@ export class ZstdOutput {
     await this.#writeWaiting()
   }
 
-  /** Begins the frame again, for a file that is emptied. */
+  /** Starts the frame again. The caller must empty the file. */
   restart(): void {
     this.#frame.abandon()
     this.#frame = new Frame()
@@ -30,7 +30,10 @@ export class ZstdOutput {
     await this.#writeWaiting()
   }
 
-  /** Nothing is written after a failure, because the file would then have a gap. */
+  /**
+   * Writes the compressed bytes that are ready. Nothing is written after a failure, because the
+   * file would then have a gap.
+   */
   async #writeWaiting(): Promise<void> {
     if (this.#hasFailed) return
     this.#hasFailed = true
@@ -39,14 +42,17 @@ export class ZstdOutput {
   }
 }
 
-/** Compresses in a thread of Node's, while the caller makes the next bytes. */
+/**
+ * One zstd frame. It is compressed in Node's thread pool while the caller produces the next bytes,
+ * and its output collects in `waiting`.
+ */
 class Frame {
   readonly waiting: Buffer[] = []
   readonly #stream: ZstdCompress = createZstdCompress({
     chunkSize: CHUNK_BYTES,
     params: { [constants.ZSTD_c_checksumFlag]: 1 },
   }).on('data', (bytes: Buffer) => this.waiting.push(bytes))
-  /** Resolves to the error of the stream, if it has one. */
+  /** Resolves when the stream has ended, with its error if it failed. */
   readonly #ended: Promise<unknown> = finished(this.#stream).catch((error: unknown) => error)
   #lastWrite: Promise<unknown> | undefined
 
@@ -54,7 +60,8 @@ class Frame {
     const copy = Buffer.from(bytes)
     await this.#lastWrite
     if (this.#stream.errored) throw this.#stream.errored
-    // A stream that fails does not call back.
+    // A stream that fails does not call the callback of `write`, so its `close` event ends the wait
+    // too.
     this.#lastWrite = new Promise((resolve) => {
       this.#stream.once('close', resolve).write(copy, () => {
         this.#stream.off('close', resolve)

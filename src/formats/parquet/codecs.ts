@@ -4,7 +4,10 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { decompress } from '../../records/compression.ts'
 import { readLz4Block } from '../../records/lz4-frame.ts'
 
-/** Decompress a page of a known size, with the libraries that batches use too. */
+/**
+ * The functions that decompress a Parquet page of a known uncompressed size, keyed by codec. They
+ * use the same libraries as record batches do.
+ */
 export const CODECS = {
   SNAPPY: (bytes, size) => decompress('snappy', asBuffer(bytes), { maxBytes: size }),
   GZIP: (bytes, size) => decompress('gzip', asBuffer(bytes), { maxBytes: size }),
@@ -15,8 +18,10 @@ export const CODECS = {
 } as const satisfies Compressors
 
 /**
- * Under the name LZ4, older releases of Arrow wrote a bare block, and Hadoop writes frames. A frame has its plain size and then
- * blocks, each after its stored size; the sizes are big-endian uint32. Returns undefined for bytes that are not such frames.
+ * Decompresses LZ4 in Hadoop's framing, or returns undefined if the bytes are not such frames.
+ * Under the codec name LZ4, Hadoop writes frames, whereas older releases of Arrow wrote a bare
+ * block. A frame has its uncompressed size and then blocks, each after its compressed size. The
+ * sizes are big-endian uint32.
  */
 function readHadoopLz4(bytes: Buffer, size: number): Buffer | undefined {
   const blocks: Buffer[] = []

@@ -1,11 +1,14 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { InvalidInputError } from '../../base/errors.ts'
 
-/** The bytes of a Parquet file, which is read from its end. Close it. */
+/**
+ * Random access to the bytes of a Parquet file, which is needed because its metadata is at the end.
+ * The caller must close it.
+ */
 export interface ParquetSource {
   readonly name: string
   readonly size: number
-  /** Fills the target, which must end within the file. */
+  /** Fills `target` with the bytes from `position` on, which must all lie within the file. */
   copy(target: Uint8Array, position: number): void
   close(): void
 }

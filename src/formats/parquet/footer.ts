@@ -6,25 +6,32 @@ import { asBuffer } from '../../base/bytes/views.ts'
 import { type Reader, readerOf, skipList, skipStruct } from './thrift.ts'
 
 /**
- * The end of a Parquet file:
+ * The decoded footer of a Parquet file, whose last bytes are:
  *
  *   FileMetaData   Thrift; field 4 lists the row groups
- *   length         uint32, of FileMetaData
+ *   length         uint32, the size of FileMetaData
  *   magic          PAR1
  *
- * The row groups are decoded one at a time, because those of a wide table take hundreds of megabytes as objects.
+ * The row groups are decoded one at a time, because those of a wide table take hundreds of
+ * megabytes as objects.
  *
  * Parquet: parquet-format, parquet.thrift
  */
 export interface Footer {
-  /** Its list of row groups is empty. */
+  /**
+   * The file's metadata, with an empty list of row groups. Each function in `groups` decodes one of
+   * them.
+   */
   readonly metadata: FileMetaData
   readonly groups: readonly (() => RowGroup)[]
 }
 
 export interface RowGroup {
   readonly rowCount: number
-  /** In the order of the schema; undefined for a chunk that is encrypted or in another file. */
+  /**
+   * The column chunks in the order of the schema. An entry is undefined if the chunk is encrypted
+   * or is in another file.
+   */
   readonly chunks: readonly (Chunk | undefined)[]
 }
 
@@ -33,11 +40,11 @@ export interface Chunk {
   readonly path: readonly string[]
   readonly codec: CompressionCodec | undefined
   readonly position: number
-  /** Of values and nulls. */
+  /** The number of values, including nulls. */
   readonly entryCount: number
 }
 
-/** Reads bytes of the file; fewer where it ends. */
+/** Reads `length` bytes of the file, or fewer at its end. */
 export type ReadBytes = (position: number, length: number) => Uint8Array
 
 const TRAILER_BYTES = 8
@@ -45,6 +52,10 @@ const ROW_GROUPS_FIELD = 4
 const utf8 = new TextDecoder()
 const EMPTY_LIST = Uint8Array.of(0x0c)
 
+/**
+ * Reads the footer of a file of `size` bytes. Throws a plain Error or a RangeError if it is
+ * damaged.
+ */
 export function readFooter(read: ReadBytes, size: number): Footer {
   const length = asBuffer(read(size - TRAILER_BYTES, 4)).readUInt32LE() + TRAILER_BYTES
   if (length > size) throw new Error('its footer is longer than the file')
@@ -62,7 +73,7 @@ export function readFooter(read: ReadBytes, size: number): Footer {
   const rest = Buffer.concat(parts)
   rest.writeUInt32LE(rest.length - TRAILER_BYTES, rest.length - TRAILER_BYTES)
   const metadata = parquetMetadata(rest, { geoparquet: false })
-  // The library's search for columns of geometry never ends if a count is negative.
+  // hyparquet's search for geometry columns never ends if a count of children is negative.
   if (metadata.schema.some(({ num_children: count = 0 }) => !Number.isInteger(count) || count < 0))
     throw new Error('its schema is damaged')
   markGeoColumns(metadata.schema, metadata.key_value_metadata)
@@ -84,7 +95,7 @@ function chunkOf({ field_1: otherFile, field_3: metadata }: Struct): Chunk | und
   return {
     path: (path as Uint8Array[]).map((name) => utf8.decode(name)),
     codec: CompressionCodecs[Number(codec)],
-    // Some writers give 0 for a dictionary that is not there.
+    // Some writers store the position 0 for a dictionary that does not exist.
     position: Number(dictionaryPosition) || Number(dataPosition),
     entryCount: Number(entries),
   }

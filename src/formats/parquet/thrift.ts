@@ -1,8 +1,9 @@
 import { readVarInt, readZigZag } from 'hyparquet/src/thrift.js'
 
 /**
- * Finds where the parts of a footer or a page header end, without decoding them. The library decodes all or nothing, and allocates
- * whatever length a damaged list claims. All functions throw RangeError where the bytes end too early.
+ * Skips over the Thrift structures of a Parquet footer or page header, to find where they end
+ * without decoding them. hyparquet decodes all or nothing, and allocates whatever length a damaged
+ * list claims. The functions that skip throw RangeError if the bytes end too early.
  *
  * Thrift: doc/specs/thrift-compact-protocol.md
  */
@@ -19,7 +20,12 @@ export function readerOf(bytes: Uint8Array): Reader {
   return { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset: 0 }
 }
 
-/** @param takeList may pass over the list in a field itself, and then returns true */
+/**
+ * Skips a struct.
+ *
+ * @param takeList called with the field number of each list. It returns true if it has skipped the
+ * list itself.
+ */
 export function skipStruct(reader: Reader, takeList?: (field: number) => boolean): void {
   for (let field = 0; ;) {
     const byte = reader.view.getUint8(reader.offset++)
@@ -30,7 +36,11 @@ export function skipStruct(reader: Reader, takeList?: (field: number) => boolean
   }
 }
 
-/** @param onItem called with the position at which each item begins */
+/**
+ * Skips a list.
+ *
+ * @param onItem called with the position at which each item begins
+ */
 export function skipList(reader: Reader, onItem?: (position: number) => void): void {
   const byte = reader.view.getUint8(reader.offset++)
   const count = byte >> 4 === 15 ? readVarInt(reader) >>> 0 : byte >> 4
