@@ -1,3 +1,7 @@
+/**
+ * Configures clients of the AWS SDK so that they use the same region, proxy and CA bundle as the
+ * AWS command line.
+ */
 import { getProfileName, parseKnownFiles } from '@smithy/core/config'
 import { NodeHttpHandler } from '@smithy/node-http-handler'
 import type { IncomingMessage } from 'node:http'
@@ -14,20 +18,22 @@ export interface AwsSettings {
   /** The profile's entries in the files of `~/.aws`. */
   readonly profile: Readonly<Record<string, string | undefined>>
   readonly regionOfEnvironment: string | undefined
-  /** It uses the user's proxy and authorities. */
+  /** The SDK's HTTP handler, set up with the user's proxy and certificate authorities. */
   readonly requestHandler: NodeHttpHandler
 }
 
 /**
- * Reads those settings of the AWS command line which the SDK does not follow by itself. It adds a variable to the environment, so
- * the library may call it only in a worker thread, which has its own copy.
+ * Reads those settings of the AWS command line which the SDK does not follow by itself. The
+ * function sets an environment variable, so the library may call it only in a worker thread, which
+ * has its own copy of the environment.
  */
 export async function awsSettings(
   onNote: (text: string) => void,
   profileName = getProfileName({}),
 ): Promise<AwsSettings> {
   const { env } = process
-  // The warning is about releases of the SDK that kafkats does not use.
+  // This silences the SDK's warning about Node's version, which concerns releases of the SDK that
+  // kafkats does not use.
   env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true'
   const profile = (await parseKnownFiles({}))[profileName] ?? {}
   const bundle = env['AWS_CA_BUNDLE'] || profile['ca_bundle'] || env['REQUESTS_CA_BUNDLE']
@@ -54,7 +60,10 @@ function certificatesIn(bundle: string, onNote: (text: string) => void): string 
   return ''
 }
 
-/** The SDK's handler has one agent for all servers, and `no_proxy` may name only some of them. */
+/**
+ * Chooses the HTTP agent for each request. The SDK's own handler has one agent for all servers, but
+ * `no_proxy` may exempt only some of them from the proxy.
+ */
 class RoutedHandler extends NodeHttpHandler {
   readonly #routes: HttpRoutes
 

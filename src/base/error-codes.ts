@@ -192,10 +192,16 @@ export function isErrorName(name: string): name is ErrorName {
   return Object.hasOwn(ERROR_CODES, name)
 }
 
-/** The name of a code; one that Kafka does not have is `UNKNOWN_SERVER_ERROR`, as Kafka's clients take it. */
+/**
+ * Returns the name of an error code. An unknown code gives `UNKNOWN_SERVER_ERROR`, as it does in
+ * Kafka's clients.
+ */
 export function errorName(code: number): ErrorName {
   return NAMES.get(code) ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** Bounds what a batch of a million bad records makes of an error. */
+/**
+ * The maximum number of invalid records that one error lists. The limit bounds the size of the
+ * error for a batch of a million bad records.
+ */
 export const MAX_RECORD_ERRORS = 10_000

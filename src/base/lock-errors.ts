@@ -1,4 +1,7 @@
-/** The locks whose owners may be dead. These classes are not in errors.ts, because all of that file is public. */
+/**
+ * Errors about a lock whose owner may be dead. These classes are not in base/errors.ts, because
+ * everything in that file is public.
+ */
 import { PartitionLockedError } from './errors.ts'
 
 /** A broker has left its lock file, and nothing shows whether it still runs. */

@@ -1,6 +1,11 @@
 /**
- * Decides whether an error is a failure of the machine: a codec that does not load, or a lack of memory, threads or
- * descriptors. Such an error says nothing about the data, so a `catch` asks here before it concludes damage or absence.
+ * Classifies errors by who is at fault, so that a `catch` does not report damage or absence where
+ * there is none.
+ *
+ * - A machine failure is a codec that does not load, or a lack of memory, threads or file
+ *   descriptors. It says nothing about the data.
+ * - A failed read is an I/O error, such as EIO or EACCES, on a file that may well be intact.
+ * - Any other `KafkatsError` counts as evidence that the data is absent or damaged.
  */
 import {
   CodecUnavailableError,
@@ -25,22 +30,28 @@ const MEMORY_CODES: readonly unknown[] = [
   'ZSTD_error_memory_allocation',
 ]
 const OTHER_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ERR_WORKER_INIT_FAILED']
-/** JavaScript engines give a failed allocation no code. */
+/** Matches the messages of a failed allocation, to which JavaScript engines give no error code. */
 const ALLOCATION_FAILED =
   /^(Array buffer allocation failed|Out of memory|WebAssembly\.[\w.]+\(\): (Out of memory|could not allocate|Unable to grow))/
 
-/** These codes prove that a path holds no regular file. Any other refusal of the system proves nothing about the file. */
+/**
+ * The error codes which prove that there is no regular file at a path. Any other system error
+ * proves nothing about the file.
+ */
 const ABSENT_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'EISDIR', 'ELOOP', 'ENAMETOOLONG']
 
-/** Causes may form a cycle. */
+/** The maximum depth to which an error's chain of causes is followed. The chain may be a cycle. */
 const MAX_CAUSES = 8
 
-/** Whether the machine has caused an error, of kafkats or of anybody else. */
+/**
+ * Whether an error, or one of its causes, is a machine failure. The error need not be a
+ * `KafkatsError`.
+ */
 export function isMachineFailure(error: unknown): boolean {
   return findFailure(error) !== undefined
 }
 
-/** Whether the machine or its disk has kept a log from being read, so that it is worth trying again. */
+/** Whether an error is a machine failure or an I/O error, so that it is worth trying again. */
 export function isTransientFailure(error: unknown): boolean {
   return error instanceof StorageIoError || isMachineFailure(error)
 }
@@ -50,7 +61,10 @@ export function isOfOneLog(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && !isTransientFailure(error)
 }
 
-/** Whether kafkats has raised an error about the data or its file, so that a caller may report that and continue. */
+/**
+ * Whether an error is a `KafkatsError` other than a machine failure, so that a caller may report it
+ * and continue. This includes failed reads.
+ */
 export function isDataError(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && !isMachineFailure(error)
 }
@@ -61,7 +75,8 @@ export function isFailedRead(error: unknown): error is StorageIoError | StoreErr
   if (error instanceof StoreError) return true
   if (!(error instanceof StorageIoError)) return false
   if (error.cause instanceof KafkatsError) return isFailedRead(error.cause)
-  // Without a code, kafkats has itself found that the path holds no regular file, or another file than before.
+  // If the cause has no error code, kafkats itself has found that the path is no regular file, or
+  // is another file than before.
   const code = errorCodeOf(error.cause)
   return code !== undefined && !ABSENT_CODES.includes(code)
 }
@@ -72,8 +87,8 @@ export function isAbsenceOrDamage(error: unknown): error is KafkatsError {
 }
 
 /**
- * Returns undefined if a file is absent or damaged, which is for `verify` to report. A failed read is thrown, because it says nothing
- * about what the file holds.
+ * Calls `read`, and returns undefined if the file is absent or damaged, which `verify` reports. A
+ * failed read is thrown, because it says nothing about the file's contents.
  */
 export function ifIntact<T>(read: () => T): T | undefined {
   try {
@@ -85,8 +100,9 @@ export function ifIntact<T>(read: () => T): T | undefined {
 }
 
 /**
- * Returns undefined also after a failed read. This is only right if no answer and no decision depends on the result: the read is a
- * shortcut with a slower way behind it, or it only improves a hint or an estimate.
+ * Like {@link ifIntact}, but also returns undefined after a failed read. Use it only if no answer
+ * and no decision depends on the result: the read is a shortcut with a slower fallback, or it only
+ * improves a hint or an estimate.
  */
 export function bestEffort<T>(read: () => T): T | undefined {
   try {
@@ -97,7 +113,10 @@ export function bestEffort<T>(read: () => T): T | undefined {
   }
 }
 
-/** A failure of the machine as an error that names its cause; undefined for any other error. */
+/**
+ * Converts a machine failure to a `KafkatsError` that names its cause. Returns undefined for any
+ * other error.
+ */
 export function machineFailureOf(error: unknown): KafkatsError | undefined {
   const cause = findFailure(error)
   if (cause === undefined) return undefined
@@ -115,7 +134,10 @@ export function machineFailureOf(error: unknown): KafkatsError | undefined {
   return new ResourceUnavailableError(message, { hint: systemErrorHint(kind), cause })
 }
 
-/** Begins a `catch` that blames the data for whatever else was thrown. */
+/**
+ * Rethrows a machine failure as a `KafkatsError`. Call it first in a `catch` that blames the data
+ * for any other error.
+ */
 export function throwIfMachineFailure(error: unknown): void {
   const failure = machineFailureOf(error)
   if (failure !== undefined) throw failure

@@ -1,11 +1,20 @@
 import { grownBuffer } from './grown-buffer.ts'
 
-/** Numbers different strings of bytes from 0, in the order in which they come. It needs no object or string for a lookup. */
+/**
+ * A dictionary that assigns the ids 0, 1, 2, … to distinct byte strings, in the order in which they
+ * are added. A lookup allocates no object or string.
+ */
 export class ByteStrings {
   #bytes = Buffer.allocUnsafe(64)
-  /** String `i` lies between the bounds `i` and `i + 1`. */
+  /**
+   * The boundaries in `#bytes`. The string with id `i` runs from `#bounds[i]` up to `#bounds[i +
+   * 1]`.
+   */
   readonly #bounds = [0]
-  /** A hash table with linear probing that is at most half full. A slot has the number of a string plus 1, or 0. */
+  /**
+   * A hash table with linear probing that is at most half full. A slot holds the id of a string
+   * plus 1, or 0 if it is empty.
+   */
   #slots = new Int32Array(16)
 
   get count(): number {
@@ -17,18 +26,24 @@ export class ByteStrings {
     return this.#bounds[this.count] ?? 0
   }
 
-  /** The first `count` strings, one after the other. */
+  /** Returns a view of the first `count` strings, concatenated. */
   joined(count: number): Buffer {
     return this.#bytes.subarray(0, this.#bounds[count])
   }
 
-  /** The number of the bytes in a range, or {@link count} if they are not known. */
+  /**
+   * Returns the id of the bytes from `start` up to `end`, or {@link count} if they have not been
+   * added.
+   */
   find(source: Uint8Array, start: number, end: number): number {
     const known = this.#slots[this.#slotOf(source, start, end)] ?? 0
     return known > 0 ? known - 1 : this.count
   }
 
-  /** The number of the bytes in a range, which are copied if they are new. */
+  /**
+   * Returns the id of the bytes from `start` up to `end`. If they are new, they are copied and get
+   * the next id.
+   */
   add(source: Uint8Array, start: number, end: number): number {
     const slot = this.#slotOf(source, start, end)
     const known = this.#slots[slot] ?? 0
@@ -44,7 +59,10 @@ export class ByteStrings {
     return this.count - 1
   }
 
-  /** The slot that has these bytes, or the free one for them. The hash is FNV-1a. */
+  /**
+   * Returns the slot that holds these bytes, or the empty slot in which they belong. The hash is
+   * FNV-1a.
+   */
   #slotOf(source: Uint8Array, start: number, end: number): number {
     let hash = 0x811c9dc5 | 0
     for (let i = start; i < end; i++) hash = Math.imul(hash ^ (source[i] ?? 0), 0x01000193)

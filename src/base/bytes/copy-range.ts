@@ -4,7 +4,11 @@ const STEP_BYTES = 16
 /** Up to this length a loop copies bytes faster than a view and a call of `set` do. */
 const MAX_LOOP_BYTES = 160
 
-/** Copies bytes to `at` in another buffer, and returns the index after them. It may also overwrite the 15 bytes from that index on. */
+/**
+ * Copies `length` bytes from `start` in `source` to `at` in `target`, and returns the index after
+ * them. Short ranges are copied 16 bytes at a time, so the 15 bytes from the returned index on may
+ * be overwritten too.
+ */
 export function copyRange(
   source: Views,
   start: number,
@@ -20,7 +24,8 @@ export function copyRange(
     for (; done < length; done += STEP_BYTES) {
       const first = from.getFloat64(start + done, true)
       const second = from.getFloat64(start + done + 8, true)
-      // The bits of a NaN need not survive.
+      // The bytes are moved as float64s, and JavaScript need not preserve the bits of a NaN, so
+      // fall back to `set`.
       if (Number.isNaN(first) || Number.isNaN(second)) break
       to.setFloat64(at + done, first, true)
       to.setFloat64(at + done + 8, second, true)
@@ -30,7 +35,10 @@ export function copyRange(
   return at + length
 }
 
-/** A copy of bytes that are copied often, with the room after them that the loop of {@link copyRange} needs. */
+/**
+ * Copies `bytes` into a buffer with the spare room at its end that the fast loop of
+ * {@link copyRange} needs. Use it for a source that is copied often.
+ */
 export function padded(bytes: Uint8Array): Views {
   return new Views(Buffer.concat([bytes], bytes.length + STEP_BYTES))
 }

@@ -1,6 +1,7 @@
 /**
- * A buffer with room for `needed` bytes that begins with the first `used` bytes of `buffer`: at least twice as long, so
- * that writing byte by byte copies each of them only a few times.
+ * Returns a new buffer of at least `needed` bytes that begins with the first `used` bytes of
+ * `buffer`. The size at least doubles, so that writing byte by byte copies each byte only a few
+ * times.
  */
 export function grownBuffer(buffer: Buffer, used: number, needed: number): Buffer<ArrayBuffer> {
   const grown = Buffer.allocUnsafe(Math.max(needed, buffer.length * 2))

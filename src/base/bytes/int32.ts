@@ -1,6 +1,7 @@
 /**
- * Big-endian int16s and int32s for code that runs for each batch. V8 looks a method of a Buffer up at each call, and does not inline it. What
- * is out of range goes to that method, which throws its RangeError.
+ * Reads and writes big-endian int16s and int32s, for code that runs for each batch. These functions
+ * are faster than Buffer's methods, which V8 looks up at each call and does not inline. An index or
+ * value that is out of range is passed to Buffer's method, which throws its usual RangeError.
  */
 
 export function int32At(bytes: Buffer, at: number): number {

@@ -1,3 +1,8 @@
+/**
+ * Reads, writes and converts int64s for hot loops. The functions pass each value through one shared
+ * typed array, which V8 compiles without the runtime call that Buffer's methods and
+ * `Number(bigint)` need.
+ */
 import { int32At, putInt32 } from './int32.ts'
 
 const bits = new BigInt64Array(1)
@@ -5,8 +10,7 @@ const halves = new Int32Array(bits.buffer)
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0]
 
 /**
- * An int64 as a number, rounded beyond ±2^53. For loops over records: a store into a typed array, unlike `Number(value)`,
- * is compiled without a call, and takes a third of the time.
+ * Converts an int64 to a number, rounded beyond ±2^53, in a third of the time of `Number(value)`.
  */
 export function int64ToNumber(value: bigint): number {
   bits[0] = value
@@ -21,19 +25,22 @@ export function int64Of(high: number, low: number): bigint {
 }
 
 /**
- * The big-endian int64 at `at`. A typed array converts it without a call, in a fifth of the time of `readBigInt64BE`.
- * Throws a RangeError if 8 bytes do not follow, like that.
+ * Reads the big-endian int64 at `at`, in a fifth of the time of `readBigInt64BE`. Throws a
+ * RangeError if fewer than 8 bytes follow.
  */
 export function int64At(bytes: Buffer, at: number): bigint {
   return int64Of(int32At(bytes, at), int32At(bytes, at + 4))
 }
 
-/** The same as a number, rounded beyond ±2^53. */
+/** Reads the big-endian int64 at `at` as a number, rounded beyond ±2^53. */
 export function int64NumberAt(bytes: Buffer, at: number): number {
   return int32At(bytes, at) * 0x1_0000_0000 + (int32At(bytes, at + 4) >>> 0)
 }
 
-/** Writes an int64, big-endian, in less than half the time of `writeBigInt64BE`. Throws a RangeError for a value that does not fit, as that does. */
+/**
+ * Writes a big-endian int64, in less than half the time of `writeBigInt64BE`. Throws a RangeError
+ * for a value that does not fit.
+ */
 export function putInt64(bytes: Buffer, at: number, value: bigint): void {
   bits[0] = value
   if (bits[0] !== value) throw new RangeError(`${value} is not an int64`)

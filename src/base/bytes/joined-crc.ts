@@ -1,8 +1,14 @@
-/** CRC-32 holds a polynomial with its lowest power in the highest bit. */
+/**
+ * The CRC-32 polynomial. All polynomials in this file are bit-reflected: the lowest power is in the
+ * highest bit.
+ */
 const POLYNOMIAL = 0xedb88320
 const X_TO_THE_EIGHTH = 1 << 23
 
-/** The CRC-32 of two series of bytes, one after the other. Each byte of the second multiplies the first one's CRC by x^8. */
+/**
+ * Computes the CRC-32 of two concatenated byte sequences from their CRCs, like zlib's
+ * `crc32_combine`. Each byte of the second sequence multiplies the first CRC by x^8.
+ */
 export function joinedCrc32(
   first: number,
   second: { readonly crc: number; readonly size: number },
@@ -16,7 +22,10 @@ export function joinedCrc32(
   return (shifted ^ second.crc) >>> 0
 }
 
-/** Horner's rule, from the highest power of `a` down. */
+/**
+ * Multiplies two polynomials modulo {@link POLYNOMIAL} by Horner's rule, from the highest power of
+ * `a` down.
+ */
 function product(a: number, b: number): number {
   let sum = 0
   for (let bit = 0; bit < 32; bit++)

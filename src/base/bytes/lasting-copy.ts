@@ -1,6 +1,10 @@
 import { unpooledBuffer } from '../platform/allocation.ts'
 
-/** A copy to keep, or to hand to another thread. A short one by `Buffer.from` would take Node's whole pool along. */
+/**
+ * Copies bytes into memory of their own, to keep for long or to hand to another thread. A short
+ * copy by `Buffer.from` lies in Node's shared pool, and would keep the whole pool alive or send all
+ * of it.
+ */
 export function lastingCopy(bytes: Uint8Array): Buffer<ArrayBuffer> {
   const copy = unpooledBuffer(bytes.length)
   copy.set(bytes)

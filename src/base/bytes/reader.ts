@@ -4,9 +4,10 @@ import { int64At } from './int64.ts'
 import { decodeVarint, decodeVarlong } from './varint.ts'
 
 /**
- * A cursor over a Buffer: big-endian, bounds-checked, aware of its position in the file.
- * Every short read throws the error made by `fail` (an {@link InvalidRecordError} unless set otherwise)
- * with the file position where the bytes were missing; nothing is allocated before its length is checked.
+ * A bounds-checked cursor that reads big-endian values from a Buffer, and tracks their position in
+ * the file for error messages. A read past the end throws the error made by the option `fail`, by
+ * default an {@link InvalidRecordError}, with the file position at which the bytes were missing.
+ * Nothing is allocated before its length is checked.
  */
 export class Reader {
   readonly #buffer: Buffer
@@ -17,8 +18,10 @@ export class Reader {
   readonly #start: number
 
   /**
-   * @param place file, and the position of `start` in it, for errors
-   * @param start first byte to read, `end` the byte after the last one
+   * @param place the file, and the position in it of the byte at `start`, for errors
+   *
+   * @param options `start` is the index of the first byte to read, and `end` the index after the
+   * last
    */
   constructor(
     buffer: Buffer,
@@ -60,12 +63,12 @@ export class Reader {
       : { ...this.#place, position: position + this.consumed + delta }
   }
 
-  /** The error for something wrong `delta` bytes from here. */
+  /** Creates an error about the position `delta` bytes from the next byte. */
   error(message: string, delta = 0): KafkatsError {
     return this.#fail(message, this.place(delta))
   }
 
-  /** Goes to an {@link index} at which it has been. */
+  /** Moves the cursor back to an earlier value of {@link index}. */
   protected returnTo(index: number): void {
     this.#at = index
   }

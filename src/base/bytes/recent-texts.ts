@@ -1,11 +1,15 @@
 const MAX_BYTES = 64
 const SLOTS = 1024
-/** Only ASCII, so that a character equals its byte. */
+/**
+ * A cache of recently decoded strings, indexed by a hash of their bytes. It holds only ASCII, so
+ * that each character can be compared with one byte.
+ */
 const recent = new Array<string>(SLOTS).fill('')
 
 /**
- * Decodes UTF-8, and remembers short texts, because every request repeats its client id and its topics. A
- * known string needs no call out of JavaScript, and a map has its hash already.
+ * Decodes UTF-8, and caches short strings, because every request to the broker repeats its client
+ * id and its topic names. A cached string needs no native call, and V8 has already computed its
+ * hash for Map lookups.
  */
 export function textAt(bytes: Buffer, at: number, length: number): string {
   if (length > MAX_BYTES) return bytes.toString('utf8', at, at + length)

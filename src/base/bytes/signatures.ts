@@ -1,4 +1,7 @@
-/** What the first bytes of a file say. The engine asks this too, so it loads no package. */
+/**
+ * Recognizes gzip and byte order marks by the first bytes of a file. The engine uses these checks
+ * too, so this file must not load any package.
+ */
 
 export const GZIP_MAGIC = [0x1f, 0x8b, 0x08] as const
 
@@ -7,7 +10,10 @@ export function isGzip(bytes: Uint8Array): boolean {
   return GZIP_MAGIC.every((byte, at) => bytes[at] === byte)
 }
 
-/** What to say of a file that Kafka reads too, if it begins with a byte order mark. Kafka takes the mark for text. */
+/**
+ * Returns an error message if `bytes` begin with a byte order mark, and otherwise undefined. Use it
+ * for files that Kafka reads too, because Kafka takes the mark for text.
+ */
 export function byteOrderMarkProblem(bytes: Uint8Array): string | undefined {
   const start = Buffer.from(bytes.subarray(0, 3)).toString('hex')
   if (!/^(?:efbbbf|fffe|feff)/.test(start)) return undefined

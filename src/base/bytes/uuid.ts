@@ -9,17 +9,23 @@ import { asBuffer } from './views.ts'
  */
 export const UUID_BYTES = 16
 
-/** "No id". */
+/** The text form of the all-zero UUID, which stands for "no id". */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
 const ONE_UUID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 const RESERVED_IDS = 100n
 
-/** The 16 bytes of a text form, with or without padding; undefined for anything else. */
+/**
+ * Returns the 16 bytes of an id in Kafka's text form, with or without padding, or undefined for any
+ * other text.
+ */
 export function parseUuid(text: string): Buffer | undefined {
   return /^[A-Za-z0-9_-]{22}(?:==)?$/.test(text) ? Buffer.from(text, 'base64url') : undefined
 }
 
-/** Whether an id stands for a state, such as "unassigned", instead of a thing. Kafka: common/DirectoryId.java */
+/**
+ * Whether a directory id is one of the reserved values that stand for a state, such as
+ * "unassigned". Kafka: common/DirectoryId.java
+ */
 export function isReservedUuid(id: Buffer): boolean {
   return id.readBigUInt64BE(0) === 0n && id.readBigInt64BE(8) < RESERVED_IDS
 }
@@ -39,7 +45,9 @@ export function randomUuid(): string {
   }
 }
 
-/** 16 bytes in the usual form with four hyphens. */
+/**
+ * Formats 16 bytes in the standard hexadecimal form with four hyphens, which is not Kafka's form.
+ */
 export function uuidText(bytes: Buffer): string {
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
 }

@@ -5,12 +5,18 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 
 type BufferClass = new (memory: ArrayBufferLike, offset: number, length: number) => Buffer
 
-/** Node's own class for views, which `subarray` and `Buffer.from` call after their checks. Another runtime may not show it. */
+/**
+ * Node's internal Buffer class, which `subarray` and `Buffer.from` construct after their checks.
+ * Undefined in a runtime that does not expose it.
+ */
 const BufferView = Object.getOwnPropertyDescriptor(Buffer, Symbol.species)?.get?.call(Buffer) as
   | BufferClass
   | undefined
 
-/** A part of some memory as a Buffer, in less than half the time of `subarray`. */
+/**
+ * Returns a Buffer over a range of `memory` without copying, in less than half the time of
+ * `subarray`.
+ */
 export function bufferIn(memory: ArrayBufferLike, offset: number, length: number): Buffer {
   return BufferView === undefined
     ? Buffer.from(memory, offset, length)
@@ -23,8 +29,8 @@ export function asDataView(bytes: Uint8Array): DataView {
 }
 
 /**
- * Makes views of the parts of a buffer. `subarray` asks the buffer for its memory each time, which takes longer than to copy a
- * record.
+ * Wraps a buffer to make views of its ranges cheaply. `subarray` fetches the buffer's ArrayBuffer
+ * on each call, which takes longer than copying a record, so this class fetches it once.
  */
 export class Views {
   readonly bytes: Buffer
@@ -40,6 +46,7 @@ export class Views {
     this.#offset = bytes.byteOffset
   }
 
+  /** The whole buffer as a DataView, to read and write several bytes at once. */
   get words(): DataView {
     return (this.#words ??= asDataView(this.bytes))
   }

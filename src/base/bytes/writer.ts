@@ -2,7 +2,7 @@ import { grownBuffer } from './grown-buffer.ts'
 import { putInt16, putInt32 } from './int32.ts'
 import { putInt64 } from './int64.ts'
 
-/** ASCII up to this length takes less than a call out of JavaScript. */
+/** The length up to which a loop over an ASCII string is faster than a native call. */
 const SHORT_TEXT_BYTES = 32
 
 /** The size of a text in UTF-8. */
@@ -17,7 +17,7 @@ export class Writer {
   #buffer: Buffer
   #length = 0
 
-  /** @param capacity bytes set aside at the start; it doubles when they are used up */
+  /** @param capacity the initial size in bytes, which doubles whenever it is used up */
   constructor(capacity = 256) {
     this.#buffer = Buffer.allocUnsafe(Math.max(capacity, 16))
   }
@@ -66,7 +66,11 @@ export class Writer {
     return this
   }
 
-  /** @param bytes what the text takes in UTF-8 */
+  /**
+   * Writes a string in UTF-8, without a length prefix.
+   *
+   * @param bytes the string's size in UTF-8, as {@link textBytes} returns it
+   */
   text(value: string, bytes: number): this {
     const at = this.#reserve(bytes)
     if (bytes === value.length && bytes <= SHORT_TEXT_BYTES) {
@@ -82,7 +86,10 @@ export class Writer {
     putInt32(this.#buffer, at, value)
   }
 
-  /** A view of what was written; later writes may change or leave it. */
+  /**
+   * Returns a view of the bytes written so far. Later writes may change those bytes, or move to a
+   * new buffer that the view does not follow.
+   */
   view(): Buffer {
     return this.#buffer.subarray(0, this.#length)
   }

@@ -1,19 +1,27 @@
 import { queueMicrotask } from '../platform/timers.ts'
 
-/** With fewer keys, or fewer deletions, no search is long. */
+/**
+ * Misses are cached only once the map has this many keys and has had this many deletions. Below
+ * that, no lookup is slow.
+ */
 const FEW = 100
+/** The maximum number of cached misses. A full cache is emptied. */
 const MAX_ABSENT = 2000
 
 /**
- * A Map whose keys come and go at a client's will. V8 keeps each deleted entry in its chain until the table is full. After a key was
- * added and deleted 100,000 times in a large map, a search for it takes 0.3 ms, and one request can name it 25,000 times. So this
- * map remembers what it has not found, until the current work has ended.
+ * A Map for keys that a client of the broker can add and delete at will. V8 keeps each deleted
+ * entry in its hash chain until the table is full. After a key was added and deleted 100,000 times
+ * in a large map, a lookup of it takes 0.3 ms, and one request can name it 25,000 times. This map
+ * therefore caches its misses until the current synchronous work has ended.
  */
 export class ChurnedMap<Key, Value extends NonNullable<unknown>> extends Map<Key, Value> {
   #deletions = 0
   #absent: Set<Key> | undefined
 
-  /** Takes no entries: Map would add them before the fields exist. */
+  /**
+   * The constructor takes no entries, because Map would add them before the fields of this class
+   * exist.
+   */
   public constructor() {
     super()
   }

@@ -1,4 +1,9 @@
-/** How many of the numbers from 0 to `length` - 1 are kept, by binary search. Those that are kept must come first. */
+/** Binary search by a predicate, and lookups in sorted arrays of offsets that are built on it. */
+
+/**
+ * Returns how many of the indexes from 0 to `length` - 1 satisfy `isKept`, by binary search. All
+ * indexes that satisfy it must come before those that do not.
+ */
 export function countWhile(length: number, isKept: (n: number) => boolean): number {
   let low = 0
   for (let high = length; low < high;) {
@@ -9,23 +14,29 @@ export function countWhile(length: number, isKept: (n: number) => boolean): numb
   return low
 }
 
-/** How many of some rising offsets are not above one. */
+/** Returns how many of the ascending `offsets` are at or below `offset`. */
 export function countUpTo(offsets: readonly bigint[], offset: bigint): number {
   return countWhile(offsets.length, (n) => (offsets[n] ?? 0n) <= offset)
 }
 
-/** The position of an offset among rising ones; -1 if it is not there. */
+/** Returns the index of `offset` in the ascending `offsets`, or -1 if it is not there. */
 export function positionAmong(offsets: readonly bigint[], offset: bigint): number {
   const at = countUpTo(offsets, offset) - 1
   return offsets[at] === offset ? at : -1
 }
 
-/** The first of some rising offsets that is above one. */
+/**
+ * Returns the first of the ascending `offsets` that is above `offset`, or undefined if there is
+ * none.
+ */
 export function firstAbove(offsets: readonly bigint[], offset: bigint): bigint | undefined {
   return offsets[countUpTo(offsets, offset)]
 }
 
-/** The last of some rising offsets that is not above one. */
+/**
+ * Returns the last of the ascending `offsets` that is at or below `offset`, or undefined if there
+ * is none.
+ */
 export function lastUpTo(offsets: readonly bigint[], offset: bigint): bigint | undefined {
   return offsets[countUpTo(offsets, offset) - 1]
 }

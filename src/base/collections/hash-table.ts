@@ -1,12 +1,19 @@
 import { freeBuffer } from '../platform/free-buffer.ts'
 
-/** The tables grow one at a time and in small steps, so that little memory is held twice or unused. */
+/**
+ * The number of tables over which a caller shards its keys. The shards grow one at a time and in
+ * small steps, so that little memory is unused, or held twice during a rehash.
+ */
 export const TABLE_COUNT = 16
 const GROWTH = 1.25
 const MAX_LOAD = 0.85
 const FIRST_SLOTS = 16
 
-/** A hash table with linear probing. Each slot begins with three words of a hash, of which the first is never 0. */
+/**
+ * A hash table with linear probing in one Int32Array, for millions of keys. It stores a key's hash
+ * instead of the key. Each slot has `slotWords` int32s: three of the hash, and then the caller's
+ * data. The first word of a hash must never be 0, which marks an empty slot.
+ */
 export class HashTable {
   words: Int32Array
   size = 0
@@ -21,8 +28,8 @@ export class HashTable {
   }
 
   /**
-   * The index in {@link words} of the slot that has the same hash as the one at `from`, or of the empty one in which it
-   * belongs.
+   * Looks up the hash that begins at index `from` of `source`. Returns the index in {@link words}
+   * of the slot with that hash, or of the empty slot in which it belongs.
    */
   find(source: Int32Array, from: number): number {
     const { words } = this
@@ -43,7 +50,10 @@ export class HashTable {
     return at
   }
 
-  /** Copies the slot that begins at `from`. */
+  /**
+   * Inserts or overwrites an entry, by copying the slot that begins at index `from` of `source`.
+   * `at` is the result of {@link find}, if the caller has it.
+   */
   put(source: Int32Array, from: number, at = this.find(source, from)): void {
     const { words } = this
     const slotWords = this.#slotWords
@@ -53,8 +63,8 @@ export class HashTable {
   }
 
   /**
-   * Makes room for more slots. Those that come in the order of their hashes would crowd at one end of a table that is
-   * too small.
+   * Makes room for `count` more entries. Call it before inserting entries in the order of their
+   * hashes, which would crowd at one end of a table that is too small.
    */
   reserve(count: number): void {
     const slots = Math.ceil((this.size + count) / MAX_LOAD)

@@ -12,20 +12,27 @@ export function javaStringHash(text: string): number {
 }
 
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
-/** By character code: the 6 bits that it stands for. */
+/**
+ * The 6-bit value of each base64url character, indexed by its character code, or -1 for any other
+ * character.
+ */
 const BITS = Int8Array.from({ length: 128 }, (_, code) =>
   BASE64URL.indexOf(String.fromCharCode(code)),
 )
 const UUID_LENGTH = 22
 
-/** `Uuid.hashCode` for the text form of an id: both halves of both longs, combined by XOR. 0 for any other text. */
+/**
+ * Computes `Uuid.hashCode` from the text form of an id: the XOR of both halves of both longs.
+ * Returns 0 for a text that is no id.
+ */
 export function javaUuidHash(uuid: string): number {
   if (uuid.length !== UUID_LENGTH) return 0
   let hash = 0
   for (let i = 0; i < UUID_LENGTH; i++) {
     const bits = BITS[uuid.charCodeAt(i)] ?? -1
     if (bits < 0) return 0
-    // All four 32-bit words lie on top of each other, and a character may reach from one into the next.
+    // The four 32-bit words are XORed together, so each character's 6 bits go to their position
+    // modulo 32, and may wrap around.
     const place = (6 * i) % 32
     const top = bits << 26
     hash ^= (top >>> place) | (place === 0 ? 0 : top << (32 - place))
@@ -39,15 +46,18 @@ export function javaIntegerHash(value: number): number {
 }
 
 const LEAST_SLOTS = 16
-/** A table is doubled when it is fuller than this. */
+/** Java's default load factor. A table is doubled when it is fuller than this. */
 const LOAD = 0.75
 
-/** By slot, and within one as they came. Slots with eight keys or more, which Java turns into trees, are not distinguished. */
+/**
+ * Orders keys by their slot in a table of `slots` slots, and within a slot in insertion order. Java
+ * turns a slot with eight keys or more into a tree, which is not modelled here.
+ */
 function bySlot<Key>(keys: readonly Key[], hashOf: (key: Key) => number, slots: number): Key[] {
   const { length } = keys
   const ordered = keys.slice()
   if (length < 2) return ordered
-  // The keys of each slot as a chain of their places, counted from 1.
+  // The keys of each slot form a linked list of their indexes plus 1, which ends at 0.
   const first = new Array<number>(slots).fill(0)
   const next = new Array<number>(length).fill(0)
   for (let i = length - 1; i >= 0; i--) {
@@ -66,8 +76,9 @@ function bySlot<Key>(keys: readonly Key[], hashOf: (key: Key) => number, slots: 
 }
 
 /**
- * The order of a `HashMap` or `HashSet` that was filled one by one.
- * @param keys without duplicates, as they were put
+ * Returns the iteration order of a `HashMap` or `HashSet` that was filled one key at a time.
+ *
+ * @param keys the keys in insertion order, without duplicates
  */
 export function hashMapOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => number): Key[] {
   let slots = LEAST_SLOTS
@@ -76,8 +87,10 @@ export function hashMapOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => nu
 }
 
 /**
- * The order of a `new HashMap(n)` that then got n keys: it begins with the slots for them, and is doubled when it is too full.
- * @param size n, if `keys` are only some of them
+ * Returns the iteration order of a `new HashMap(n)` that then got n keys. Such a map begins with
+ * slots for them, and is doubled when it is too full.
+ *
+ * @param size n, if `keys` are only some of the map's keys
  */
 export function sizedHashMapOrder<Key>(
   keys: readonly Key[],
@@ -101,7 +114,7 @@ const FIBONACCI = -7046029254386353131n
 
 interface TimelineEntry<Value> {
   readonly key: string
-  /** 32 bits, of which the first are its slot. */
+  /** The key's 32-bit Fibonacci hash, whose top `#slotBits` bits are its slot. */
   readonly spread: number
   value: Value
 }
@@ -114,9 +127,12 @@ interface TimelineEntry<Value> {
  */
 export class TimelineMap<Value> {
   readonly #entries = new ChurnedMap<string, TimelineEntry<Value>>()
-  /** In the order of the list. No slot is kept: those of a group that was large would stay. */
+  /**
+   * The entries in iteration order. No array of slots is kept, because it would stay large after a
+   * large consumer group has shrunk.
+   */
   readonly #listed: TimelineEntry<Value>[] = []
-  /** There are 2 to the power of this many slots. */
+  /** The base-2 logarithm of the number of slots in Kafka's table. */
   #slotBits = 1
 
   get size(): number {
@@ -160,7 +176,7 @@ export class TimelineMap<Value> {
     return this.#listed.map(({ value }) => value)
   }
 
-  /** Each slot becomes two, whose keys keep their order. */
+  /** Splits each slot in two. The sort is stable, so the keys of a slot keep their order. */
   #grow(): void {
     this.#slotBits++
     this.#listed.sort((a, b) => this.#slotOf(a) - this.#slotOf(b))

@@ -8,20 +8,26 @@ import { type OffsetList, offsetListOf } from './offset-list.ts'
 const SLOT_WORDS = 5
 const OFFSET_WORD = 3
 export const HASH_WORDS = 3
-/** A longer key is replaced by its SHA-256, which is then the faster hash. */
+/**
+ * The maximum length of a key that is hashed directly. A longer key is first replaced by its
+ * SHA-256, which is faster at such lengths.
+ */
 const MAX_TABULATED_BYTES = 128
 const DIGEST_BYTES = 32
 
 /**
- * The words of the hash of each key in turn. The lowest bit of the first one says instead whether the key was left out.
+ * The hashes of keys, {@link HASH_WORDS} words for each. The lowest bit of a key's first word is
+ * not part of the hash: it is 1 if the key was left out, by a `put` with offset -1.
  */
 export type KeyHashes = Int32Array
 
 let lastWords: { readonly seed: string; readonly words: Int32Array } | undefined
 
 /**
- * Four random words for each value of a byte at each position, and then for those of a digest. A key's hash is the XOR of the words
- * of its bytes (tabulation hashing). Keys are other people's input, but any two collide only as often as two random numbers do.
+ * Returns the random table for tabulation hashing, in which a key's hash is the XOR of the table's
+ * words for its bytes. The table has four words for each byte value at each position of a key, and
+ * then at each position of a digest. Keys are untrusted input, but any two collide only as often as
+ * two random numbers do.
  */
 function randomWordsOf(seed: string): Int32Array {
   if (lastWords?.seed !== seed) {
@@ -34,8 +40,9 @@ function randomWordsOf(seed: string): Int32Array {
 }
 
 /**
- * The last offset of each key, in under 30 bytes for a key of any length. Like the cleaner's `OffsetMap`, it keeps a hash in place
- * of the key, but it grows, because a reader cannot leave keys for a later round.
+ * Tracks the latest offset of each record key, in under 30 bytes for a key of any length. Like the
+ * cleaner's `OffsetMap`, it stores a hash in place of the key. Unlike that map it grows, because a
+ * reader cannot leave keys for a later round.
  */
 export class LatestOffsets {
   readonly #tables = Array.from({ length: TABLE_COUNT }, () => new HashTable(SLOT_WORDS))
@@ -43,7 +50,7 @@ export class LatestOffsets {
   readonly #digest = zeroedBuffer(DIGEST_BYTES)
   readonly #random: Int32Array
 
-  /** @param seed a random text, with which every thread gives a key the same hash */
+  /** @param seed a random string. Threads that use the same seed give a key the same hash. */
   constructor(seed: string) {
     this.#random = randomWordsOf(seed)
   }
@@ -53,8 +60,9 @@ export class LatestOffsets {
   }
 
   /**
-   * Notes the key that lies from `start` to `end`.
-   * @param offset -1 leaves the key out, unless it is put again
+   * Sets the offset of the key that lies in `bytes` from `start` up to `end`.
+   *
+   * @param offset -1 leaves the key out of the result of {@link finish}, unless it is put again
    */
   put(bytes: Buffer, start: number, end: number, offset: number | bigint): void {
     this.#setOffset(offset)
@@ -78,10 +86,13 @@ export class LatestOffsets {
     slot[OFFSET_WORD + 1] = isNumber ? offset : Number(BigInt.asIntN(32, offset))
   }
 
-  /** Writes the hash of a key into the slot, and returns the table that it belongs in. */
+  /**
+   * Writes the hash of a key into the scratch slot `#slot`, and returns the table that the key
+   * belongs in.
+   */
   #hash(bytes: Buffer, start: number, end: number): HashTable | undefined {
     if (end - start <= MAX_TABULATED_BYTES) return this.#tabulate(bytes, start, end, 0)
-    // A string costs less than a new buffer.
+    // Getting the digest as a string costs less than getting it in a new buffer.
     this.#digest.write(hash('sha256', bytes.subarray(start, end), 'binary'), 'binary')
     return this.#tabulate(this.#digest, 0, DIGEST_BYTES, MAX_TABULATED_BYTES)
   }
@@ -127,7 +138,10 @@ export class LatestOffsets {
     return hashes
   }
 
-  /** Returns the offsets, and gives back all other memory. */
+  /**
+   * Returns the latest offsets in ascending order, and frees the hash tables. The object cannot be
+   * used afterwards.
+   */
   finish(): OffsetList {
     const offsets = new BigInt64Array(this.keyCount)
     const halves = new DataView(new ArrayBuffer(8))

@@ -1,6 +1,9 @@
 const ITEMS_PER_STEP = 200
 
-/** `toSorted` in steps. Few items take no pause. */
+/**
+ * Sorts like `toSorted`, but yields regularly so that other work can run
+ * (base/concurrency/steps.ts). A short list is sorted without yielding.
+ */
 export function* mergeSort<Item extends object | string>(
   items: readonly Item[],
   compare: (a: Item, b: Item) => number,

@@ -3,21 +3,26 @@ import { countWhile } from './count-while.ts'
 const MAX_DELTA = 0xffffn
 
 /**
- * Rising offsets in about two bytes each, as plain data in memory that other threads can read.
- * They lie in runs, in which each one is stored as its distance from the first.
+ * A list of ascending offsets that takes about two bytes for each, as plain data in shared memory
+ * that other threads can read. The offsets are divided into runs, and each is stored as a 16-bit
+ * delta from the first offset of its run.
  */
 export interface OffsetList {
   /** The first offset of each run. */
   readonly bases: BigInt64Array
   /** The index at which each run begins. */
   readonly starts: Uint32Array
+  /** The distance of each offset from the first offset of its run. */
   readonly deltas: Uint16Array
-  /** The list has the indexes from this one on, and below the next. */
+  /**
+   * The first index that belongs to the list. Together with the exclusive `to`, it lets a slice
+   * share the arrays of a longer list.
+   */
   readonly from: number
   readonly to: number
 }
 
-/** @param offsets in rising order */
+/** Builds a list from offsets, which must be in ascending order. */
 export function offsetListOf(offsets: BigInt64Array = new BigInt64Array()): OffsetList {
   const { length } = offsets
   const runs: number[] = []
@@ -39,18 +44,18 @@ export function offsetListOf(offsets: BigInt64Array = new BigInt64Array()): Offs
   return { bases, starts, deltas, from: 0, to: length }
 }
 
-/** The run that has an index. */
+/** Returns the number of the run that contains the offset at `index`. */
 export function runOf({ starts }: OffsetList, index: number): number {
   return countWhile(starts.length, (run) => (starts[run] ?? 0) <= index) - 1
 }
 
-/** Undefined for an index outside the list. */
+/** Returns the offset at `index`, or undefined for an index outside the list. */
 export function offsetAt(list: OffsetList, index: number): bigint | undefined {
   if (index < list.from || index >= list.to) return undefined
   return (list.bases[runOf(list, index)] ?? 0n) + BigInt(list.deltas[index] ?? 0)
 }
 
-/** The index of the first offset that is not below one, or else the end of the list. */
+/** Returns the index of the first offset at or above `offset`, or `list.to` if there is none. */
 export function indexFrom(list: OffsetList, offset: number | bigint): number {
   const { from, to } = list
   return from + countWhile(to - from, (n) => (offsetAt(list, from + n) ?? 0n) < offset)

@@ -1,7 +1,10 @@
-/** `Array.shift` moves all elements of a long array. */
+/**
+ * A first-in, first-out queue made of two stacks. A plain array would be slow, because
+ * `Array.shift` moves all elements of a long array.
+ */
 export class Queue<Item> {
   #back: Item[] = []
-  /** The next one last. */
+  /** The oldest items in reverse order, so that the next one is last. */
   #front: Item[] = []
 
   get size(): number {
@@ -27,7 +30,10 @@ export class Queue<Item> {
 
 /** A queue whose owners take turns. The items of one owner keep their order. */
 export class FairQueue<Owner, Item> {
-  /** The next one first. None is empty. */
+  /**
+   * The queue of each owner, in the order in which the owners are served. An empty queue is
+   * removed.
+   */
   readonly #queues = new Map<Owner, Queue<Item>>()
 
   get isEmpty(): boolean {

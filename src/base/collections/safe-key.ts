@@ -1,10 +1,14 @@
 /**
- * Keys for numbers and texts that a client chooses. V8 hashes numbers without a secret, so 24,000 that were chosen to collide make a Map take
- * seconds.
+ * Protects the broker's Maps against hash flooding, by deriving safe keys from numbers and strings
+ * that a client chooses. V8 hashes numbers without a secret, so 24,000 numbers that were chosen to
+ * collide make a Map take seconds.
  */
 import { createHash, randomFillSync } from 'node:crypto'
 
-/** A mask and an odd factor. They are drawn at the first use, because most commands never need `node:crypto`. */
+/**
+ * A random XOR mask and a random odd factor. They are drawn at the first use, because most commands
+ * never need `node:crypto`.
+ */
 const secret = new Int32Array(2)
 
 function drawFactor(): number {
@@ -12,24 +16,37 @@ function drawFactor(): number {
   return (secret[1] = (secret[1] ?? 0) | 1)
 }
 
-/** Another key for each int32, and one that nobody can foresee. */
+/**
+ * Returns a Map key for an int32. Different values get different keys, which a client cannot
+ * predict.
+ */
 export function int32Key(value: number): number {
   const factor = secret[1] || drawFactor()
   return Math.imul(value ^ (secret[0] ?? 0), factor)
 }
 
-/** Texts have a secret hash, unless they are only digits. */
+/**
+ * Returns a Map key for an int64. V8 hashes strings with a secret unless they consist only of
+ * digits, hence the prefix.
+ */
 export function int64Key(value: bigint): string {
   return `#${value}`
 }
 
 /** From this length on it pays to copy a text, and to hash four bytes at a time. */
 const COPIED_CHARS = 32
-/** One for each character of the longest name that a broker keeps. */
+/**
+ * A scratch buffer for {@link secretHash}, with one word for each character of the longest name
+ * that a broker keeps.
+ */
 const words = new Int32Array(1024)
 const wordBytes = Buffer.from(words.buffer)
 
-/** An int32 that a client cannot choose by its text. @param before the hash of the texts before it */
+/**
+ * Hashes a string to an int32 that a client cannot predict.
+ *
+ * @param before the hash of the preceding strings, to hash several strings together
+ */
 export function secretHash(text: string, before = 0): number {
   let hash = int32Key(before + text.length)
   if (text.length < COPIED_CHARS || text.length > words.length) {
@@ -47,10 +64,18 @@ function mixed(hash: number, word: number): number {
   return int32Key(spread ^ (spread >>> 13) ^ word)
 }
 
-/** V8 hashes a longer text by its length alone, so that a look into a map compares all of that length. */
+/**
+ * The maximum length of a string whose contents V8 hashes. A longer string is hashed by its length
+ * alone, so that a lookup compares it with every key of that length.
+ */
 export const HASHED_CHARS = 16_383
 
-/** @param text does not begin with `#` */
+/**
+ * Returns a Map key for a string of any length: the string itself, or its SHA-256 if V8 would not
+ * hash it.
+ *
+ * @param text must not begin with `#`, which marks a digest
+ */
 export function textKey(text: string): string {
   if (text.length <= HASHED_CHARS) return text
   return `#${createHash('sha256').update(text, 'utf16le').digest('base64')}`

@@ -1,6 +1,7 @@
 import { nextTick } from '../platform/timers.ts'
 
-// Not the global one, which a test beside the broker may replace.
+// `nextTick` is imported and not taken from the global `process`, because a test that runs the
+// broker in its own process may replace the global one.
 
 /** Calls back in the same turn of the event loop, once all pending promise callbacks have run. */
 export function afterPromises(work: () => void): void {

@@ -1,6 +1,9 @@
 const CHUNK_ITEMS = 32
 
-/** Works on some items at the same time, so that their waits overlap. After a failure it begins no further chunk. */
+/**
+ * Maps items with an asynchronous function, 32 at a time, so that their waits overlap. After a
+ * failure, no further chunk is started.
+ */
 export async function mapInChunks<Item, Result>(
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,

@@ -3,14 +3,17 @@ import { performance, sleep } from '../platform/timers.ts'
 const FIRST_BACKOFF_MS = 100
 const MAX_BACKOFF_MS = 1000
 
-/** The pauses between the attempts of one request, which grow, and a deadline that begins with its first failure. */
+/**
+ * Exponential backoff between the attempts of one request, with a timeout that starts at the first
+ * failure.
+ */
 export class Retries {
   readonly #timeoutMs: number
   readonly #signal: AbortSignal | undefined
   #firstFailureMs: number | undefined
   #backoffMs = FIRST_BACKOFF_MS
 
-  /** @param signal its abort ends a pause, and no attempt follows */
+  /** @param signal aborting it ends the current pause, and no further attempt follows */
   constructor(timeoutMs: number, signal?: AbortSignal) {
     this.#timeoutMs = timeoutMs
     this.#signal = signal

@@ -1,3 +1,8 @@
+/**
+ * Runs long work on the broker's event loop without blocking it. The work comes as steps, a
+ * generator that yields where it may be paused (base/concurrency/steps.ts), and waits in a lane,
+ * which is the scheduler's queue for one kind of work (base/concurrency/scheduler.ts).
+ */
 import { performance } from '../platform/timers.ts'
 import { type Lane, TIME_SLICE_MS } from './scheduler.ts'
 import type { Steps } from './steps.ts'

@@ -1,6 +1,9 @@
 import { SCHEDULER } from './scheduler.ts'
 
-/** The lane in which the queues of this thread take turns. It is the only one outside `server/scheduling/lanes.ts`. */
+/**
+ * The scheduler's lane in which the serial queues of this thread take turns. All other lanes are
+ * defined in server/scheduling/lanes.ts.
+ */
 const LANE = SCHEDULER.lane('serial queues')
 
 /** Runs asynchronous work one piece at a time, in the order in which it was enqueued. */
@@ -25,7 +28,10 @@ export class SerialQueue {
   }
 }
 
-/** Waits for a turn in the scheduler. One sync can release hundreds of queues, whose work would otherwise run in one go. */
+/**
+ * Waits for a turn in the scheduler. One fsync can unblock hundreds of queues, whose work would
+ * otherwise run without a pause.
+ */
 export function ownTurn(): Promise<void> {
   return new Promise((resolve) => LANE.defer(resolve))
 }
