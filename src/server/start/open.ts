@@ -1,6 +1,6 @@
 /**
- * Carries out the plan for a single node's start (server/start/start-plan.ts), which was made
- * without a lock and without changing anything.
+ * Carries out the plan for a single node's start (server/start/plan.ts), which was made without a
+ * lock and without changing anything.
  */
 import { PartitionLockedError } from '../../base/errors.ts'
 import {
