@@ -10,6 +10,7 @@ import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import { clusterOperations } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
+/** The two values of a request's endpoint type. */
 const BROKERS = 1
 const CONTROLLERS = 2
 const ENDPOINT_TYPE_VERSION = 1

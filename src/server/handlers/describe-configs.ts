@@ -29,15 +29,20 @@ import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/st
 import type { Rights } from '../security/authorizer.ts'
 import { topicNameFault } from '../topics/names.ts'
 
-/** First version with types and documentation. */
+/** The first version of the response with the types and documentation of configs. */
 const TYPE_VERSION = 3
-/** Of resources. */
+/** The valid resource types. */
 const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(RESOURCE_TYPES))
+/**
+ * The sources of values that are set on the described resource itself, and so differ between
+ * resources.
+ */
 const OWN_SOURCES: ReadonlySet<number> = new Set([
   CONFIG_SOURCES.topic,
   CONFIG_SOURCES.group,
   CONFIG_SOURCES.clientMetrics,
 ])
+/** The total length of topic config values above which a request counts as expensive. */
 const LONG_SETTINGS_CHARS = 4096
 const INTEGER = /^[+-]?\d+$/
 
@@ -53,11 +58,13 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
     },
     *handle(request, { apiVersion, advertised, rights }) {
       const facts = factsOf(services, advertised)
-      // One of an unknown type is a fault of the whole request.
+      // One resource of an unknown type makes the whole request invalid.
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
         ? apiError('INVALID_REQUEST', DEFAULT_MESSAGES.INVALID_REQUEST)
         : undefined
-      // Thousands of topics or groups have the same entries but for their own values. Those take 10 KB for each.
+      // Thousands of topics or groups have the same entries except for their own values. The
+      // entries take 10 KB for each resource, so they are shared, and `withValues` substitutes the
+      // values that differ.
       const shared = new Map<string, DescribeConfigsResourceResult>()
       const sharedEntry = (
         type: number,
@@ -104,15 +111,19 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
   })
 }
 
-/** `1`, `01` and `+1` are the same broker. */
+/**
+ * Returns the key by which repeated resources are recognized. The names `1`, `01` and `+1` are the
+ * same broker.
+ */
 function keyOf({ resourceType, resourceName: name }: DescribeConfigsResource): string {
   const isNode = resourceType === RESOURCE_TYPES.broker && INTEGER.test(name)
   return `${resourceType} ${isNode ? Number(name) : name}`
 }
 
 /**
- * The entries with other values are made only while the result is encoded.
- * @param values by entry; undefined for one that stays as it is
+ * Returns a result whose shared entries get the resource's own values. The changed entries are
+ * created only while the result is encoded.
+ * @param values the value for each entry, or undefined for an entry that stays as it is
  */
 function withValues(
   result: DescribeConfigsResult,
@@ -219,6 +230,10 @@ function checkNode(name: string, expectation: string, nodeId: number): ApiError 
     : apiError('INVALID_REQUEST', `Unexpected broker id, ${expectation} ${name}`)
 }
 
+/**
+ * Returns the broker configs whose values come from the broker's start options, such as its id,
+ * directory and address.
+ */
 function factsOf({ metadata, logs, node }: BrokerServices, advertised: Endpoint): BrokerFacts {
   const { nodeId } = metadata.image
   const address = `${node.listenerName}://${advertised.host}:${advertised.port}`
@@ -232,7 +247,11 @@ function factsOf({ metadata, logs, node }: BrokerServices, advertised: Endpoint)
   ])
 }
 
-/** Whether a request for a few resources names long values, each of which is parsed. One for more has a lane for its size. */
+/**
+ * Whether a request for a few resources names topics with long config values, each of which must be
+ * parsed. A request for many resources needs no check, because its size already makes the scheduler
+ * treat it as expensive.
+ */
 export function hasLongSettings(
   { metadata }: Pick<BrokerServices, 'metadata'>,
   resources: readonly { readonly resourceType: number; readonly resourceName: string }[],

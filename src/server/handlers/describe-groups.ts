@@ -12,7 +12,10 @@ import { keptName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
 import { mapStepByStep } from '../../base/concurrency/steps.ts'
 
-/** First version in which an unknown group is an error; before, it is a group in state Dead. */
+/**
+ * The first version in which an unknown group is an error. Earlier versions describe it as a group
+ * in the state Dead.
+ */
 const NOT_FOUND_VERSION = 6
 const OPERATIONS_VERSION = 3
 

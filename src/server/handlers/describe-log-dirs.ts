@@ -72,7 +72,7 @@ function* topicsIn(
   const topics = new Map<string, DescribeLogDirsPartition[]>()
   yield* eachInSteps(keys, (key) => {
     const managed = logs.get(key)
-    // It is in another directory, or was deleted in a pause.
+    // The partition is in another log directory, or was deleted during a pause.
     if (managed === undefined) return
     const { topic, partition, log } = managed
     const partitions = topics.get(topic) ?? []
@@ -87,7 +87,10 @@ function* topicsIn(
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }
 
-/** A disk may have gone before anybody has noticed. */
+/**
+ * Returns the total and usable bytes of a log directory's disk. The disk may have failed without
+ * the broker having noticed yet, which gives a storage error.
+ */
 function diskOf(root: string): Partial<DescribeLogDirsResult> {
   try {
     const { blocks, bavail, bsize } = statfsSync(root, { bigint: true })

@@ -19,9 +19,11 @@ import type { BrokerServices } from '../services.ts'
 import { shortenedName, topicNameFault } from '../topics/names.ts'
 
 /**
- * The producers that partitions know, and their open transactions. A follower answers too, for `kafka-transactions.sh --broker-id`.
+ * Describes the producers that partitions have state for, and their open transactions. A follower
+ * answers too, for `kafka-transactions.sh --broker-id`.
  *
- * Kafka: core/server/KafkaApis.scala, handleDescribeProducersRequest; core/cluster/Partition.scala, activeProducerState
+ * Kafka: core/server/KafkaApis.scala, handleDescribeProducersRequest; core/cluster/Partition.scala,
+ * activeProducerState
  */
 export function describeProducersHandler({ metadata, replicas }: BrokerServices): ApiHandler {
   const topicError = (topic: string, rights: Rights): ApiError | undefined => {
@@ -54,7 +56,10 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     handle: ({ topics }, { rights }) => describe(topics, rights),
   })
 
-  /** A partition may know hundreds of thousands. */
+  /**
+   * Builds the response in steps, because one partition may have hundreds of thousands of
+   * producers.
+   */
   function* describe(
     topics: readonly TopicRequest[],
     rights: Rights,
@@ -68,7 +73,8 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
         else {
           const activeProducers = yield* retryIfChanged(
             () => [known.capacity],
-            // Copies would take four times the bytes of the answer. An entry may change until it is sent, but its size cannot.
+            // The entries are not copied, because copies would take four times the size of the
+            // response. An entry may change before it is sent, but its encoded size cannot.
             () => mapInSteps(known.producers(), (entry) => entry),
           )
           partitions.push({ partitionIndex, ...NO_ERROR, activeProducers })

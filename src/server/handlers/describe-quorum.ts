@@ -18,14 +18,16 @@ const MESSAGES = {
   NOT_LEADER_OR_FOLLOWER:
     'For requests intended only for the leader, this error indicates that the broker is not the current leader. For requests intended for any replica, this error indicates that the broker is not a replica of the topic partition.',
 } as const
-/** First version with messages. */
+/** The first version with error messages. */
 const MESSAGES_VERSION = 2
-/** First version that reports when a voter fetched, and first that names the nodes and their directories. */
+/** The first version that reports when a voter last fetched. */
 const TIMES_VERSION = 1
+/** The first version that lists the nodes and their directory ids. */
 const NODES_VERSION = 2
 
 /**
- * Describes the quorum of the metadata log: this node alone, which leads. A mount does not lead it.
+ * Describes the quorum of the metadata log, which consists of this node alone as its leader. A
+ * read-only broker does not lead it, and answers NOT_LEADER_OR_FOLLOWER.
  *
  * Kafka: raft/KafkaRaftClient.java, handleDescribeQuorumRequest
  */

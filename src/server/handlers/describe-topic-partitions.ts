@@ -133,7 +133,8 @@ function described(
     topicId,
     isInternal: isInternalTopic(name),
     partitions: partitions.slice(first, end).map((partition, i) =>
-      // Cheaper than spreads: a page is made in one step.
+      // `Object.assign` is faster than spreads, which matters because a topic's partitions are
+      // described without a pause.
       Object.assign(
         {},
         services.nodes.partitionRow(name, first + i, partition),
@@ -149,7 +150,7 @@ function refused(error: ErrorName, name: string): DescribeTopicPartitionsRespons
   return { errorCode: ERROR_CODES[error], name, partitions: [] }
 }
 
-/** The response has no top-level error. */
+/** Refuses every requested topic, because the response has no top-level error. */
 function refusedAll(request: DescribeTopicPartitionsRequest): DescribeTopicPartitionsResponse {
   return { topics: request.topics.map(({ name }) => refused('INVALID_REQUEST', name)) }
 }

@@ -12,11 +12,19 @@ import type { Rights } from '../security/authorizer.ts'
 import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
+/**
+ * How many times an id that a request repeats is answered. The recorded exchanges with Kafka that
+ * the tests replay name an id twice. An answer is long only for a transaction with many partitions.
+ */
 const MAX_REPETITIONS = 2
+/** The number of ids above which a request is scheduled as an expensive one. */
 const FEW_IDS = 10
 
-/** Transactions by their ids. Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions */
+/**
+ * Describes transactions by their transactional ids.
+ *
+ * Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions
+ */
 export function describeTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
   function* describe(transactionalId: string, rights: Rights): Steps<TransactionState> {
     if (!rights.may('describe', 'transactionalId', transactionalId)) {

@@ -22,7 +22,8 @@ const UNCLEAN = 1
 type Results = ElectLeadersResponse['replicaElectionResults']
 
 /**
- * The only broker already leads every partition.
+ * Handles ElectLeaders on a single broker. It already leads every partition, so no election is ever
+ * needed.
  *
  * Kafka: controller/ReplicationControlManager.java, electLeaders
  */

@@ -6,7 +6,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
-/** First version that raises the producer's epoch, and answers it. */
+/** The first version that bumps the producer's epoch, and returns the new one (KIP-890). */
 const EPOCH_BUMP_VERSION = 5
 
 /** Commits or aborts a transaction. Kafka: core/server/KafkaApis.scala, handleEndTxnRequest */

@@ -1,3 +1,7 @@
+/**
+ * Builds the response to a Fetch request from the results of its reads, for
+ * server/handlers/fetch.ts.
+ */
 import type { Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
 import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
@@ -29,7 +33,10 @@ const WITH_LEADER: readonly number[] = [
   ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
   ERROR_CODES.FENCED_LEADER_EPOCH,
 ]
-/** With these errors, which arise before any log is read, Kafka sends an empty list of aborted transactions instead of null. */
+/**
+ * The errors that arise before any log is read. Kafka sends them with an empty list of aborted
+ * transactions instead of null.
+ */
 const NOT_READ: ReadonlySet<number> = new Set([
   ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
   ERROR_CODES.UNKNOWN_TOPIC_ID,
@@ -37,7 +44,10 @@ const NOT_READ: ReadonlySet<number> = new Set([
 ])
 const NO_TRANSACTIONS = [] as const
 
-/** What is needed to respond to a fetch. It does not include the decoded request. */
+/**
+ * The state that is needed to respond to a fetch. It does not include the decoded request, which
+ * can thus be freed while the fetch waits.
+ */
 export interface PendingFetch {
   readonly fetch: Fetch
   readonly session: FetchContext
@@ -54,7 +64,7 @@ export function* fetchResponse(
   results: readonly ReadResult[],
 ): Steps<FetchResponse> {
   const { apiVersion, advertised } = context
-  // A small response is built without a pause, in which retention could close its files.
+  // A small response is built without a pause, because retention could close its files during one.
   const isLarge = results.length > MANY_ELEMENTS
   if (isLarge) yield
   if (fetch.follower === undefined && quotas.fetch.concerns(context)) {

@@ -1,3 +1,8 @@
+/**
+ * The handler of Fetch requests from consumers and followers. It runs as `Steps`
+ * (base/concurrency/steps.ts), so the broker may serve other clients at each `yield`. A "part" is
+ * one partition of the fetch.
+ */
 import { int32Key } from '../../base/collections/safe-key.ts'
 import { mapStepByStep, type Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
@@ -37,7 +42,10 @@ const MAX_WAIT_MS = 300_000
 const WAITING_PARTITION_BYTES = 512
 /** If there is no room for a fetch to wait, its client is muted for this long, so that it polls slowly. */
 const POLL_MS = 500
-/** Followers may exceed `kafkats.max.fetch.partitions`, but only by this much: without ACLs any client can claim to be one. */
+/**
+ * The number of partitions by which waiting followers may exceed `kafkats.max.fetch.partitions`. It
+ * is bounded because, without ACLs, any client can claim to be a follower.
+ */
 const FOLLOWER_PARTITIONS = 400_000
 
 /**
@@ -100,7 +108,10 @@ function* handleFetch(
   return yield* fetchResponse(services, pending, results)
 }
 
-/** Responds as if every partition had failed. The session goes on, and has the partitions that an incremental request omits. */
+/**
+ * Responds as if every partition had failed, for an interceptor that injects an error. The fetch
+ * session continues, and supplies the partitions that an incremental request omits.
+ */
 export function* failedFetch(
   services: BrokerServices,
   request: FetchRequest,
@@ -222,7 +233,10 @@ function isolationOf({ isolationLevel }: FetchRequest, follower: Follower | unde
   return isolationLevel === 1 ? 'read_committed' : 'read_uncommitted'
 }
 
-/** The partitions of all waiting fetches are limited, to bound their memory. One fetch may take half of what is left. */
+/**
+ * Whether a fetch may wait in the purgatory. The partitions of all waiting fetches are limited, to
+ * bound their memory, and one fetch may take half of the remaining room.
+ */
 function hasRoomToWait({ config, replicas }: BrokerServices, { parts, follower }: Fetch): boolean {
   const room = config.number('kafkats.max.fetch.partitions') - replicas.purgatory.keyCount
   return parts.length <= (room + (follower === undefined ? 0 : FOLLOWER_PARTITIONS)) / 2

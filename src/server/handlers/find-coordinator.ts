@@ -16,21 +16,25 @@ import type { Endpoint } from '../network/listener.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { DEFAULT_MESSAGES } from '../replicas/api-error.ts'
 
+/** The key type of a group. The next two constants are the other key types. */
 const GROUP = 0
 const TRANSACTION = 1
-/** Of share groups, which have no coordinator here. */
+/** The key type of share groups, which have no coordinator in this broker. */
 const SHARE = 2
 /** Before this version a request has one key. */
 const BATCH_VERSION = 4
 const NO_NODE = { nodeId: -1, host: '', port: -1 }
 
-/** Who coordinates a group or a transactional id, or why nobody does. */
+/** The broker that coordinates a group or a transactional id. */
 export type Coordinator = Endpoint & { readonly nodeId: number }
+/** The reason why no coordinator can be named. */
 export type CoordinatorRefusal = readonly [error: ErrorName, message: string]
 
 /**
- * This broker coordinates every group and every transactional id. The topic of the coordinator's records is created
- * before the answer, while other clients get theirs; Kafka answers COORDINATOR_NOT_AVAILABLE once and creates it meanwhile.
+ * Handles FindCoordinator on a single broker, which coordinates every group and transactional id.
+ * If the coordinator's internal topic is missing, the request waits until it is created, while
+ * other clients are served. Kafka instead answers COORDINATOR_NOT_AVAILABLE and creates the topic
+ * in the background.
  *
  * A read-only broker refuses transactional ids with an error that clients do not retry.
  */
@@ -54,9 +58,11 @@ export function findCoordinatorHandler({ metadata, topics, readOnly }: BrokerSer
 }
 
 /**
- * @param prepare does in steps what has to be done before a coordinator can be named, once for each request
+ * Makes a FindCoordinator handler that authorizes each key and asks `find` for its coordinator.
  *
  * Kafka: core/server/KafkaApis.scala, getCoordinator
+ * @param prepare does the work that must be finished before a coordinator can be named. It runs at
+ * most once for each request.
  */
 export function coordinatorHandler(
   find: (
@@ -122,7 +128,9 @@ function answerOf(found: Coordinator | CoordinatorRefusal): CoordinatorAnswer {
   return { nodeId, host, port, errorCode: ERROR_CODES.NONE, errorMessage: 'NONE' }
 }
 
-/** Newer versions have no message. */
+/**
+ * Returns an authorization error. It has no message in the versions that can carry several keys.
+ */
 function unauthorized(
   error: 'GROUP_AUTHORIZATION_FAILED' | 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
   apiVersion: number,

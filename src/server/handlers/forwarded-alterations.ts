@@ -22,21 +22,28 @@ import { OPERATIONS } from './incremental-alter-configs.ts'
 interface Config {
   readonly name: string
   readonly value: string | null
-  /** AlterConfigs has none: it sets. */
+  /**
+   * The operation of IncrementalAlterConfigs. It is undefined for AlterConfigs, which always sets
+   * the value.
+   */
   readonly configOperation?: number
 }
 
 type Resources = readonly Resource<Config>[]
 type Refusals = ReadonlyMap<Resource<Config>, ApiError>
 
-/** Asks the controllers; both frames are without their sizes. @returns undefined if the connection has to end */
+/**
+ * Sends a request to the controllers, and resolves to their response, or to undefined if the
+ * client's connection must be closed. Neither frame includes its size prefix.
+ */
 export type Forward = (context: RequestContext, frame: Buffer) => Promise<Buffer | undefined>
 
 const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
 
 /**
- * Both apis that alter settings, in a cluster. Controllers do not check the settings of brokers, so they get only the resources
- * that are not refused here.
+ * Makes the handlers of AlterConfigs and IncrementalAlterConfigs for a broker in a Kafka cluster,
+ * which forwards these requests to the controllers. Controllers do not validate broker configs, so
+ * the broker does that first, and forwards only the resources that it has not refused.
  *
  * Kafka: core/server/ConfigAdminManager.scala, preprocess; KafkaApis.scala
  */
@@ -75,7 +82,8 @@ export function forwardedAlterationHandlers(
       request,
       response,
       cost: {
-        // A reassignment throttles all its topics in one request.
+        // A reassignment sets the throttles of all its topics in one request, so the higher limit
+        // on elements applies.
         namesPartitions: true,
       },
       handle: async (body, context) => {
@@ -114,7 +122,12 @@ function* refusalsOf(
   return refusals
 }
 
-/** What a broker has already is not checked, so bad values can be repaired one by one. */
+/**
+ * Validates the changes to a broker's configs, and returns the error if there is one. Existing
+ * values are not checked, so that bad ones can be repaired one by one.
+ * @param node the broker id, or the empty string for the defaults of all brokers
+ * @param level the feature level of `metadata.version`
+ */
 function* checkChanges(
   node: string,
   configs: readonly Config[],
@@ -153,7 +166,10 @@ function* checkChanges(
     : apiError('INVALID_REQUEST', fault)
 }
 
-/** The controllers answer in an order of their own. */
+/**
+ * Merges the local refusals and the controllers' results into the order of the request. The
+ * controllers answer in an order of their own.
+ */
 function* inOrder(
   resources: Resources,
   refusals: Refusals,

@@ -14,13 +14,19 @@ import { hasLongSettings } from './describe-configs.ts'
 import type { AlterableResource, ConfigChanges } from '../topics/config-manager.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
-/** Kafka: clients/admin/AlterConfigOp.java */
+/**
+ * The codes of the operations on a config.
+ *
+ * Kafka: clients/admin/AlterConfigOp.java
+ */
 export const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
 /**
- * Sets and removes settings, or changes lists. Settings that a request does not name stay.
+ * Sets and removes configs, and appends to or subtracts from list values. Configs that a request
+ * does not name keep their values.
  *
- * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java, incrementalAlterConfigs
+ * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java,
+ * incrementalAlterConfigs
  */
 export function incrementalAlterConfigsHandler(services: AdminServices): ApiHandler {
   return serveApi({
@@ -40,7 +46,10 @@ export function incrementalAlterConfigsHandler(services: AdminServices): ApiHand
   })
 }
 
-/** The settings whose lists can be changed; Kafka does not know the types of the others here. */
+/**
+ * The config definitions of the resource types that support APPEND and SUBTRACT. Kafka does not
+ * know the types of other resources' configs at this point.
+ */
 const TABLES: Readonly<Record<string, ReadonlyMap<string, ConfigKey>>> = {
   topic: TOPIC_CONFIGS,
   broker: BROKER_CONFIGS,
@@ -75,7 +84,8 @@ function changesOf(
         const before = listOf(services, target, name, key.defaultValue)
         const words = text.split(',')
         const list = isAppend ? appended(before, words) : without(before, words)
-        // A copy: a single word is a slice, which would keep the whole text.
+        // The string is copied, because a single word would be a slice that keeps the whole request
+        // value in memory.
         changes.set(name, Buffer.from(list.join(',')).toString())
         break
       }
@@ -86,7 +96,10 @@ function changesOf(
   return changes
 }
 
-/** The current value of a list, or its default if it is not set. */
+/**
+ * Returns the current items of a list config, which are the inherited or default ones if the
+ * resource does not set it.
+ */
 function listOf(
   { configs, config }: AdminServices,
   target: AlterableResource,
@@ -103,7 +116,7 @@ function listOf(
   return text === '' ? [] : text.split(',')
 }
 
-/** Duplicates that are in the list already stay. */
+/** Appends the words that the list lacks. Duplicates that are already in the list stay. */
 function appended(before: readonly string[], words: readonly string[]): readonly string[] {
   const known = new Set(before)
   return [...before, ...new Set(words.filter((word) => !known.has(word)))]

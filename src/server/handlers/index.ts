@@ -56,11 +56,10 @@ import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 import { writeTxnMarkersHandler } from './write-txn-markers.ts'
 
 /**
- * The handlers of a broker, one for each api that it serves. A read-only broker has none of those that `writes` marks, so
- * ApiVersions does not advertise them.
- *
+ * Returns the handlers of a broker, one for each API that it serves. A read-only broker omits the
+ * handlers that are marked with `writes`, so ApiVersions does not advertise them.
  * @param authentication undefined on a listener without authentication
- * @param others handlers that replace the broker's own for the same APIs; they cannot add an API
+ * @param overrides handlers that replace the broker's own for the same APIs; they cannot add an API
  */
 export function apiHandlers(
   services: BrokerServices,

@@ -15,11 +15,12 @@ import type { Rights } from '../security/authorizer.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** First version in which a fenced producer is called that. */
+/** The first version that reports PRODUCER_FENCED. Earlier versions get INVALID_PRODUCER_EPOCH. */
 const FENCED_VERSION = 4
 
 /**
- * Ids for producers: a new one for a producer that is only idempotent, the coordinator's for a transactional id.
+ * Assigns a producer id and epoch. A producer that is only idempotent gets a new id, and the
+ * transaction coordinator decides for one with a transactional id.
  *
  * Kafka: core/server/KafkaApis.scala, handleInitProducerIdRequest
  */
@@ -64,7 +65,8 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       }
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
-      // As Kafka answers when it cannot reserve a block of ids: clients ask again. A known transactional id needs none.
+      // Kafka gives this error when it cannot reserve a block of ids, and clients retry. A request
+      // with a transactional id continues, because a known one needs no new producer id.
       if (transactionalId === null) return refused('COORDINATOR_LOAD_IN_PROGRESS')
     }
     const answer = transactions.initProducerId({

@@ -21,7 +21,11 @@ const REBALANCE_TIMEOUT_VERSION = 1
 const NULL_PROTOCOL_VERSION = 7
 const SKIP_ASSIGNMENT_VERSION = 9
 
-/** Answered when the join phase ends. Kafka: core/server/KafkaApis.scala, handleJoinGroupRequest */
+/**
+ * Handles JoinGroup. The response is sent when the group's join phase ends.
+ *
+ * Kafka: core/server/KafkaApis.scala, handleJoinGroupRequest
+ */
 export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.JoinGroup,
@@ -46,7 +50,8 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             memberId,
             groupInstanceId,
             protocolType,
-            // A member's metadata outlives the frame that it came in, unless it is refused.
+            // The metadata is copied because the group keeps it after the request's buffer is
+            // reused. Metadata that is too large will be refused, and needs no copy.
             protocols: request.protocols.map(({ name, metadata }) => ({
               name,
               metadata: isRefused ? metadata : lastingCopy(metadata),
@@ -69,15 +74,22 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
   })
 }
 
-/** In the last step: the join may then wait for minutes, or be answered and followed by another request. */
+/**
+ * Runs the join, and releases the request's buffer (its frame) in the same step in which the join
+ * finishes. After that step the request may wait for minutes, or be answered and followed by
+ * another one.
+ */
 function* thenReleased(steps: Steps<void>, connection: Connection): Steps<void> {
   yield* steps
   connection.releaseFrame()
 }
 
 /**
- * Made where it cannot see the request, which has views of the frame: a member may wait for minutes.
- * The end of a join phase decides thousands of answers in one step; they are delivered as the lane has time.
+ * Returns the callback that sends the answer. It is created outside the handler so that it does not
+ * keep the request and its buffer in memory, since a member may wait for minutes.
+ *
+ * The end of a join phase produces thousands of answers at once. `runSoon` spreads their delivery
+ * over turns of the event loop.
  */
 function answering(
   resolve: (response: JoinGroupResponse) => void,

@@ -35,7 +35,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         (seesAll || rights.may('describe', 'group', groupId)) &&
         (types.size === 0 || types.has(type)) &&
         (states.size === 0 || states.has(state.toLowerCase()))
-      // Without a spread: there may be 200,000.
+      // The entries are built without a spread, which is slow, because there may be 200,000 groups.
       const one = ({ groupId, protocolType, state, type }: ListedGroup): ListedGroupOfVersion => ({
         groupId,
         protocolType,

@@ -31,7 +31,10 @@ import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
 import { int32Key } from '../../base/collections/safe-key.ts'
 
-/** First version that allows each special target. */
+/**
+ * The first version of the request that allows each special timestamp: latest (−1), earliest (−2),
+ * maximum timestamp (−3), earliest local (−4), latest tiered (−5) and earliest pending upload (−6).
+ */
 const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([
   [-1n, 1],
   [-2n, 1],
@@ -42,9 +45,15 @@ const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([
 ])
 const LEADER_EPOCH_VERSION = 4
 const EARLIEST = -2n
-/** Each partition may have a batch to unpack. Clients have given up by then. */
+/**
+ * The time after which the remaining partitions of a request get REQUEST_TIMED_OUT. Each partition
+ * may need a batch decompressed, and clients have given up by then.
+ */
 const MAX_MS = 30_000
-/** Searches that keep a batch for the thread that unpacks, or what it has made of one. */
+/**
+ * The maximum number of searches that may keep a batch in memory for the decompression thread, or
+ * its decompressed records, at the same time.
+ */
 const UNPACKING_AT_ONCE = 2
 
 /** Kafka: core/server/KafkaApis.scala, handleListOffsetRequest; core/cluster/Partition.scala, fetchOffsetForTimestamp */
@@ -112,12 +121,19 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
   })
 }
 
-/** Every new consumer asks for an end of the log, which takes no search. */
+/**
+ * Whether a lookup must search the log. A lookup of the log's start or end, which every new
+ * consumer makes, does not.
+ */
 function isSearch({ timestamp }: ListOffsetsPartition): boolean {
   return timestamp >= 0n || timestamp === MAX_TIMESTAMP
 }
 
-/** A search needs a place once it has a batch to unpack. If none is free, it waits without the batch, and begins again. */
+/**
+ * Runs a search that takes one of the limited `slots` when it first has to decompress a batch. If
+ * none is free, the search is abandoned, so that it waits without keeping the batch, and is
+ * repeated once it has a slot.
+ */
 function* withPlace<Result>(
   places: Semaphore,
   codecs: BatchCodecs,
@@ -184,11 +200,13 @@ function* lookup(
     return refused(wanted, apiVersion < 5 ? 'LEADER_NOT_AVAILABLE' : 'OFFSET_NOT_AVAILABLE')
   }
   if (timestamp === LATEST_TIMESTAMP) return found(bound, -1n, leaderEpoch)
-  // A consumer that began after lost segments would never learn of them.
+  // If the first segments of the log are lost, report the start that it had with them. A consumer
+  // that began after them would never learn of the loss.
   const lostStart = timestamp === EARLIEST ? lostOffsets?.findStart(log) : undefined
   if (lostStart !== undefined) return found(lostStart, -1n, -1)
   const place = yield* withoutBlocking(() => log.offsetForTimestampInSteps(timestamp, codecs))
-  // A record that the reader's isolation hides is not found; the offsets at which a log or a tier begins or ends are returned as they are.
+  // A record that the isolation level hides counts as not found. The offsets at which a log or a
+  // tier begins or ends are returned as they are.
   if (place === undefined || (isSearch(wanted) && place.offset >= bound)) return found(-1n, -1n, -1)
   return found(place.offset, place.timestamp, place.leaderEpoch ?? -1)
 }

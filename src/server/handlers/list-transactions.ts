@@ -14,7 +14,12 @@ import { filterInSteps, mapInSteps, type Steps } from '../../base/concurrency/st
 import type { RequestContext } from '../network/request-context.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** Transactions by state, producer, age and pattern. Kafka: coordinator/transaction/TransactionStateManager.scala */
+/**
+ * Lists transactions, filtered by state, producer id, duration and a pattern for the transactional
+ * id.
+ *
+ * Kafka: coordinator/transaction/TransactionStateManager.scala
+ */
 export function listTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.ListTransactions,

@@ -25,17 +25,28 @@ import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/i
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
-/** Before this version an empty list asks for all topics; since then null does. */
+/** The first version in which null asks for all topics. Before it, an empty list does. */
 const NULL_FOR_ALL_VERSION = 1
 const TOPIC_ID_VERSION = 10
-/** First version that tells a leader without a listener for the client from none. */
+/**
+ * The first version that reports LISTENER_NOT_FOUND for a leader without the client's listener.
+ * Earlier versions get LEADER_NOT_AVAILABLE.
+ */
 const LISTENER_VERSION = 6
 const NULL_NAME_VERSION = 12
 const AUTO_CREATE_VERSION = 4
-/** First version that may ask for authorized operations: of topics since then, of the cluster up to version 10. */
+/**
+ * The first version that may ask for authorized operations. Those of the cluster can be asked for
+ * only up to version 10.
+ */
 const OPERATIONS_VERSION = 8
 
-/** Kafka: core/server/KafkaApis.scala, handleTopicMetadataRequest */
+/**
+ * Describes the brokers and topics, and auto-creates missing topics. A single node creates them
+ * itself, and a broker in a cluster asks the controllers.
+ *
+ * Kafka: core/server/KafkaApis.scala, handleTopicMetadataRequest
+ */
 export function metadataHandler(services: BrokerServices): ApiHandler {
   const { metadata, topics, config, readOnly } = services
   return serveApi({
@@ -79,7 +90,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         return {
           brokers: services.nodes.all(advertised).filter(({ isFenced }) => !isFenced),
           clusterId,
-          // Clients send it what controllers decide, and it passes that on.
+          // The broker names itself as the controller. Clients then send it their admin requests,
+          // which it forwards in a cluster.
           controllerId: nodeId,
           topics: answers,
           throttleTimeMs: 0,
@@ -95,9 +107,11 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         const created =
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
         let createsHere = created <= MAX_NEW_PARTITIONS
-        // Thousands of topics take minutes.
+        // Creating thousands of topics takes minutes, so let other large Metadata requests start
+        // meanwhile.
         if (createsHere && created > 0) schedule.releasePermit()
-        // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
+        // Many requests may be waiting for new topics. To bound their memory, partitions are
+        // described only after the wait, and `readmit` lets only a few requests continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
           found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
@@ -134,7 +148,10 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     return yield* finish(answers)
   }
 
-  /** A topic that is named more than once is answered once. Beside an id a name does not count. */
+  /**
+   * Removes repeated topics, so that each is answered once. If an entry has an id, its name is
+   * ignored.
+   */
   function once(wanted: readonly MetadataRequestTopic[]): Steps<MetadataRequestTopic[]> {
     const keyOf = ({ topicId, name }: MetadataRequestTopic): string =>
       topicId === ZERO_UUID ? ` ${name ?? ''}` : topicId
@@ -142,7 +159,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     return filterInSteps(wanted, (topic) => isNew(keyOf(topic)))
   }
 
-  /** Partitions that the request would create at most. */
+  /** Returns an upper bound for the number of partitions that the request would auto-create. */
   function createdPartitions(
     { metadata: store }: BrokerServices,
     wanted: readonly MetadataRequestTopic[],
@@ -156,14 +173,18 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     wanted: MetadataRequestTopic,
     options: {
       readonly mayCreate: boolean
-      /** Not the controllers. */
+      /**
+       * Whether this broker creates a missing topic itself, as opposed to the controllers or
+       * nobody.
+       */
       readonly createsHere: boolean
       readonly apiVersion: number
       readonly rights: Rights
     },
   ): Steps<TopicImage | MetadataResponseTopic> {
     const { mayCreate, createsHere, apiVersion, rights } = options
-    // No variable holds the image: each of a crowd that waits might keep another one.
+    // The metadata image is not kept in a variable, because each of many waiting requests might
+    // then keep a different image in memory.
     if (apiVersion >= TOPIC_ID_VERSION && wanted.topicId !== ZERO_UUID) {
       const topic = store.image.topicsById.get(wanted.topicId)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_ID', null, wanted.topicId, apiVersion)
@@ -184,7 +205,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     }
     if (!isValidTopicName(name))
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
-    // With the defaults of other topics, a Kafka's share groups would lose their state.
+    // `__share_group_state` is never auto-created: with the defaults of ordinary topics, Kafka's
+    // share groups would lose their state.
     if (!createsHere || name === METADATA_TOPIC || name === '__share_group_state')
       return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
     const isInternal = name === '__consumer_offsets' || name === '__transaction_state'
@@ -196,12 +218,15 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     } catch (error) {
       return refused(errorNameOf(error), name, ZERO_UUID, apiVersion)
     }
-    // As Kafka, which has the topic a moment later: clients ask again.
+    // Kafka gives this error too, because it has the topic only a moment later. Clients then retry.
     return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
   }
 }
 
-/** Of many topics it counts one each: the request is still in the lane of short ones. */
+/**
+ * Estimates the number of partitions in the cluster, for the scheduler. With many topics it counts
+ * one for each, because the estimate runs while the request still counts as cheap.
+ */
 function partitionCountOf({ topics }: MetadataImage): number {
   if (topics.size > MANY_ELEMENTS) return topics.size
   let count = 0
@@ -209,7 +234,9 @@ function partitionCountOf({ topics }: MetadataImage): number {
   return count
 }
 
-/** The valid names that no topic has. */
+/**
+ * Returns the names of the topics that were answered as unknown, which are valid but do not exist.
+ */
 function missingOf(answers: readonly MetadataResponseTopic[]): readonly string[] {
   return answers.flatMap(({ errorCode, name }) =>
     errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION && name !== null ? [name] : [],
@@ -238,7 +265,10 @@ function* known(
   }
 }
 
-/** Adds what a client may do with a topic, unless it may not even know of it. */
+/**
+ * Adds the operations that the client may perform on a topic, unless it may not even describe the
+ * topic.
+ */
 function withOperations(topic: MetadataResponseTopic, rights: Rights): MetadataResponseTopic {
   const { errorCode, name } = topic
   if (name === null || errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED) return topic

@@ -8,7 +8,11 @@ import { commitKnown } from './committed-topics.ts'
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
 
-/** Commits offsets; unknown partitions are refused, the others committed. Kafka: KafkaApis.scala, handleOffsetCommitRequest */
+/**
+ * Commits offsets. Unknown partitions are refused, and the others are committed.
+ *
+ * Kafka: KafkaApis.scala, handleOffsetCommitRequest
+ */
 export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.OffsetCommit,

@@ -13,7 +13,12 @@ import { filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
+/**
+ * Deletes committed offsets of a group. The request is refused if a mirror has copied both the
+ * group and one of the topics from another cluster.
+ *
+ * Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest
+ */
 export function offsetDeleteHandler({ groups, metadata, mirrored }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.OffsetDelete,

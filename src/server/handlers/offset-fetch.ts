@@ -81,7 +81,10 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     return { topics: yield* byTopic(refused, apiVersion), error: 'NONE' }
   }
 
-  /** Topics by their ids; those that do not exist any more cannot be named. */
+  /**
+   * Fetches a group's offsets for a version that names topics by id. The offsets of deleted topics
+   * are left out, because those have no id.
+   */
   function* fetchById(
     { groupId, topics, ...member }: OffsetFetchRequestGroup,
     options: {
@@ -188,14 +191,17 @@ function* byTopic(
   return yield* mapInSteps(topics, ([name, partitions]) => ({ name, partitions }))
 }
 
-/** The groups of which all offsets are asked for. */
+/** Returns the ids of the groups for which the request asks for all offsets. */
 function wholeGroupsOf(request: OffsetFetchRequest): string[] {
   return [request, ...request.groups]
     .filter(({ topics }) => topics === null)
     .map(({ groupId }) => groupId)
 }
 
-/** It stops counting at many. */
+/**
+ * Returns the approximate number of offsets of these groups. It stops counting once it reaches
+ * `MANY_OFFSETS`.
+ */
 export function offsetCountOf(
   groups: BrokerServices['groups'],
   groupIds: readonly string[],

@@ -34,7 +34,8 @@ export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHa
     response: OFFSET_FOR_LEADER_EPOCH_RESPONSE,
     cost: { namesPartitions: true },
     *handle(request, { rights }) {
-      // Replicas ask for it, and consumers after a change of the leader.
+      // Followers send this request with the ClusterAction right. Consumers send it after a leader
+      // change, and need to be allowed to describe the topic.
       const seesAll = rights.may('clusterAction', 'cluster')
       const topics = []
       for (const { topic, partitions } of request.topics) {

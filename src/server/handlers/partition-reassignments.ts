@@ -34,7 +34,8 @@ export function listPartitionReassignmentsHandler(): ApiHandler {
 }
 
 /**
- * Refuses every assignment other than the one that a partition has.
+ * Handles AlterPartitionReassignments on a single broker. It refuses every assignment except the
+ * one that a partition already has.
  *
  * Kafka: controller/ReplicationControlManager.java, alterPartitionReassignments
  */

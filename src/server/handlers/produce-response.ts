@@ -1,3 +1,7 @@
+/**
+ * Builds the response to a Produce request from its parts, which are its partitions with their
+ * results (server/handlers/produce-part.ts).
+ */
 import { ERROR_CODES, MAX_RECORD_ERRORS } from '../../base/error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type {
@@ -19,8 +23,8 @@ const LEADER_VERSION = 10
 const MIN_RECORD_BYTES = 7
 
 /**
- * Charges the request to the client's quota, and builds the response. With acks=0 there is none,
- * and closing the connection is the only way to report an error, as in Kafka.
+ * Charges the request to the client's quota, and builds the response. With acks=0 there is no
+ * response, and closing the connection is the only way to report an error, as in Kafka.
  */
 export function produceReply(
   { nodes, config, quotas }: BrokerServices,
@@ -80,7 +84,10 @@ export function recordErrorLimit(requestBytes: number): (result: AppendResult) =
   }
 }
 
-/** Names the broker's own limit if that, and not the topic's `max.message.bytes`, has rejected a batch. */
+/**
+ * Returns an error message that names the broker's own limit if that limit, and not the topic's
+ * `max.message.bytes`, has rejected a batch.
+ */
 function limitMessage(
   { errorCode }: AppendResult,
   partition: Partition | undefined,

@@ -1,3 +1,7 @@
+/**
+ * The checks of a Produce request that concern transactions. They work on its parts, which are its
+ * partitions with their results so far (server/handlers/produce-part.ts).
+ */
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
@@ -12,7 +16,10 @@ const ABORTABLE_VERSION = 11
 /** From this version on, the first batch adds its partition to the transaction (KIP-890). */
 export const EPOCH_BUMP_VERSION = 12
 
-/** Producers do not retry these errors of a coordinator, so they get NOT_ENOUGH_REPLICAS, which they do retry. */
+/**
+ * The coordinator errors that producers do not retry although they are transient. They are reported
+ * as NOT_ENOUGH_REPLICAS, which producers do retry.
+ */
 const TRANSIENT: ReadonlySet<ErrorName> = new Set<ErrorName>([
   'COORDINATOR_LOAD_IN_PROGRESS',
   'COORDINATOR_NOT_AVAILABLE',

@@ -1,3 +1,7 @@
+/**
+ * The handler of Produce requests. It takes each part of a request, that is, each partition with
+ * its batch (server/handlers/produce-part.ts), through the numbered phases of `handleProduce`.
+ */
 import { awaitInSteps, type Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { performance } from '../../base/platform/timers.ts'
@@ -25,7 +29,10 @@ const TOPIC_ID_VERSION = 13
 const ACKS_ALL = -1
 /** The longest time that the batches of one request may spend in the worker thread. */
 const MAX_WORKER_MS = 30_000
-/** While more than this many partitions wait for replicas, those with a lagging follower reject acks=all, to leave memory for the others. */
+/**
+ * The number of partitions waiting for replicas above which a partition with a lagging follower
+ * rejects acks=all, to leave memory for the others.
+ */
 const MANY_WAITING = 10_000
 
 const REPLICA_BEHIND: AppendResult = {
@@ -66,7 +73,8 @@ function* handleProduce(
   context: RequestContext,
 ): Steps<Reply<ProduceResponse>> {
   const parts = partsOf(request)
-  // Most requests have one partition, and each step reads the clock.
+  // A request for one partition, which is the usual case, does not pause, because each pause reads
+  // the clock.
   const hasSteps = parts.length > 1
 
   // 1. Validate: each partition must have exactly one batch, in format 2.
@@ -181,10 +189,11 @@ function* appendAll(
     if (part.result === undefined) firstWaiting ??= partition
   }
   if (firstWaiting !== undefined) {
-    // While the writer thread is full, the lane is paused, so that further requests stay undecoded.
+    // While the writer thread's queue is full, pause the scheduler's lane of this request, so that
+    // further requests in it stay undecoded.
     const room = firstWaiting.log.roomToWrite
     if (room !== undefined) schedule.pauseLaneUntil(room)
-    // A few slow logs must not keep other large requests from starting.
+    // Let other large Produce requests start, so that a few slow logs do not hold them up.
     if (writing.length <= FEW_ELEMENTS) schedule.releasePermit()
     const finish = async (): Promise<void> => {
       // One batch at a time, so that clients take turns in the worker thread. The first is appended

@@ -16,7 +16,7 @@ const NOT_ASKED: SaslAuthenticateResponse = {
 }
 
 /**
- * A token of the mechanism that the handshake named.
+ * Handles SaslAuthenticate, which carries one token of the mechanism that the handshake named.
  * @param authentication undefined on a listener without authentication
  */
 export function saslAuthenticateHandler(authentication: Authentication | undefined): ApiHandler {

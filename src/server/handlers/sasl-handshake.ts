@@ -10,7 +10,7 @@ import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'
 
 /**
- * A client names the mechanism it wants to use.
+ * Handles SaslHandshake, in which a client names the mechanism that it wants to use.
  * @param authentication undefined on a listener without authentication
  */
 export function saslHandshakeHandler(authentication: Authentication | undefined): ApiHandler {

@@ -1,3 +1,4 @@
+/** The handlers of AlterUserScramCredentials and DescribeUserScramCredentials. */
 import { lastingCopy } from '../../base/bytes/lasting-copy.ts'
 import { hashMapOrder, javaStringHash } from '../../base/collections/java-order.ts'
 import { ERROR_CODES } from '../../base/error-codes.ts'
@@ -50,17 +51,19 @@ import type { AdminServices } from '../services.ts'
 /** Kafka: ScramControlManager.MAX_ITERATIONS */
 const MAX_ITERATIONS = 16_384
 
-/** Users in one batch of the metadata log. */
+/** The maximum number of users whose changes are written in one batch of the metadata log. */
 const WRITTEN_AT_ONCE = 500
 
 const MECHANISMS: ReadonlyMap<number, ScramMechanism> = new Map(
   (Object.entries(SCRAM_TYPES) as [ScramMechanism, number][]).map(([name, type]) => [type, name]),
 )
 
+/** The decision for one user: the change to write, or the error. */
 type Outcome = MetadataChange | ApiError
 
 /**
- * Creates, changes and removes users of SCRAM. They are in the metadata log, and may log in at once.
+ * Creates, changes and removes SCRAM credentials. They are stored in the metadata log, and can be
+ * used to log in at once.
  *
  * Kafka: controller/ScramControlManager.java
  */
@@ -79,14 +82,18 @@ export function alterUserScramCredentialsHandler({ metadata }: AdminServices): A
   })
 }
 
-/** A step for each user, then one for each write. */
+/**
+ * Validates the entries of all users, and then writes the changes in batches. It pauses after each
+ * user and each write.
+ */
 function* altered(
   metadata: MetadataStore,
   users: readonly (ScramCredentialDeletion | ScramCredentialUpsertion)[],
 ): Steps<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, Outcome>()
   for (const asked of users) {
-    // No variable holds the image: each of a crowd that waits might keep another one.
+    // The metadata image is not kept in a variable, because each of many waiting requests might
+    // then keep a different image in memory.
     const decision = (): Outcome =>
       'salt' in asked ? upserted(asked, metadata.image) : deleted(asked, metadata.image)
     outcomes.set(asked.name, outcomes.has(asked.name) ? TWICE : decision())
@@ -109,14 +116,20 @@ function* altered(
   return { throttleTimeMs: 0, results }
 }
 
-/** Another request may have been first, and Kafka does not start on a log that removes a credential twice. */
+/**
+ * Checks a deletion again just before it is written. Another request may have deleted the
+ * credential meanwhile, and Kafka does not start on a log that removes a credential twice.
+ */
 function unlessGone(outcome: Outcome, image: MetadataImage): Outcome {
   if (!('kind' in outcome) || outcome.kind !== 'set-scram-credential') return outcome
   const { user: name, mechanism, credential } = outcome
   return credential === undefined ? deleted({ name, mechanism }, image) : outcome
 }
 
-/** Users who were removed, changed, and refused: each in the order of one of Kafka's hash tables. */
+/**
+ * Orders the results as Kafka does: deletions, then upsertions, then errors, each in the iteration
+ * order of a Java HashMap.
+ */
 function listed(outcomes: ReadonlyMap<string, Outcome>): [user: string, outcome: Outcome][] {
   const tables: [string, Outcome][][] = [[], [], []]
   for (const entry of outcomes) tables[tableOf(entry[1])]?.push(entry)
@@ -203,7 +216,8 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
       const key = textKey(user)
       const own = scramCredentials.get(user)
       asked.set(key, { user, own, hash: javaStringHash(user), isRepeated: asked.has(key) })
-      // A cluster may have long names, and a look-up compares all of one length.
+      // Pause after each user. A cluster may have very long user names, and a map lookup compares
+      // all of those that have the same length.
       yield
     }
     const ordered = hashMapOrder([...asked.values()], ({ hash }) => hash)
@@ -237,7 +251,7 @@ export function describeUserScramCredentialsHandler({ metadata }: AdminServices)
 
 interface AskedUser {
   readonly user: string
-  /** By mechanism. */
+  /** The user's credentials by mechanism, or undefined if the user has none. */
   readonly own: ReadonlyMap<number, { readonly iterations: number }> | undefined
   readonly hash: number
   readonly isRepeated: boolean

@@ -14,8 +14,9 @@ const REFUSED = { throttleTimeMs: 0, errorCode: ERROR_CODES.UNSUPPORTED_VERSION 
 const MESSAGE = 'The version of API is not supported.'
 
 /**
- * The admin requests of share groups (KIP-932) get UNSUPPORTED_VERSION, as from a Kafka 4.1 whose feature share.version is off.
- * The apis of share consumers have no handler, because clients take their presence in ApiVersions for support.
+ * Returns handlers that answer the admin requests of share groups (KIP-932) with
+ * UNSUPPORTED_VERSION, as Kafka 4.1 does when the feature `share.version` is off. The APIs of share
+ * consumers have no handler, because clients take their presence in ApiVersions for support.
  *
  * Kafka: core/server/KafkaApis.scala, isShareGroupProtocolEnabled
  */

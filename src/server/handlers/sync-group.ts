@@ -11,7 +11,11 @@ import { NO_ASSIGNMENT, type SyncAnswer } from '../groups/answers.ts'
 
 const PROTOCOL_VERSION = 5
 
-/** Answered when the leader has assigned. Kafka: core/server/KafkaApis.scala, handleSyncGroupRequest */
+/**
+ * Handles SyncGroup. The response is sent once the leader has provided the assignment.
+ *
+ * Kafka: core/server/KafkaApis.scala, handleSyncGroupRequest
+ */
 export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.SyncGroup,
@@ -50,7 +54,10 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
   })
 }
 
-/** Made where it cannot see the request, which has views of the frame: a member may wait for minutes. */
+/**
+ * Returns the callback that sends the answer. It is created outside the handler so that it does not
+ * keep the request and its buffer in memory, since a member may wait for minutes.
+ */
 function answering(resolve: (response: SyncGroupResponse) => void): (answer: SyncAnswer) => void {
   return ({ error, protocolType, protocolName, assignment }) =>
     resolve({ errorCode: ERROR_CODES[error], protocolType, protocolName, assignment })

@@ -18,7 +18,10 @@ import { commitKnown } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 6
-/** First version that adds the offsets' partition to the transaction. */
+/**
+ * The first version that implicitly adds the group's partition of `__consumer_offsets` to the
+ * transaction (KIP-890).
+ */
 const EPOCH_BUMP_VERSION = 5
 /** First version that knows TRANSACTION_ABORTABLE. */
 const ABORTABLE_VERSION = 4
@@ -26,8 +29,8 @@ const ABORTABLE_VERSION = 4
 const LOADING_VERSION = 2
 
 /**
- * Offsets of a group that count when the producer's transaction is committed. Partitions that do not exist are refused,
- * the others are written.
+ * Commits offsets of a group that take effect when the producer's transaction is committed.
+ * Partitions that do not exist are refused, and the others are written.
  *
  * Kafka: core/server/KafkaApis.scala, handleTxnOffsetCommitRequest
  */
@@ -66,7 +69,10 @@ function authorizationError(
   return rights.may('read', 'group', groupId) ? undefined : 'GROUP_AUTHORIZATION_FAILED'
 }
 
-/** Whether the partition of the group's offsets is part of the transaction. */
+/**
+ * Verifies that the group's partition of `__consumer_offsets` is part of the transaction. Returns
+ * the guard for the append, or the error.
+ */
 function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest & TransactionalProducer,
@@ -78,7 +84,8 @@ function* verify(
     return 'COORDINATOR_NOT_AVAILABLE'
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
-  // The log keeps each id that it is asked about. No marker could end the transaction of a negative one.
+  // A negative producer id is refused here, because the log keeps state for each id that it
+  // verifies, and no marker could end such a transaction.
   if (producerId < 0n) return 'INVALID_PRODUCER_ID_MAPPING'
   if (
     partition.writeFailure === undefined &&
@@ -94,7 +101,10 @@ function* verify(
   return verdict ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** @returns an error for the whole, else one for each of the offsets */
+/**
+ * Commits the verified offsets.
+ * @returns one error for the whole request, or a result for each offset
+ */
 function* commit(
   { groups }: BrokerServices,
   request: TxnOffsetCommitRequest,

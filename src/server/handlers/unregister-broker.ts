@@ -15,8 +15,8 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AdminServices } from '../services.ts'
 
 /**
- * Removes the registration of a broker that was here once. This node stays registered as long as it runs, where Kafka
- * would stop to serve.
+ * Removes the registration of another broker from the metadata log. This node cannot be
+ * unregistered while it runs, whereas a Kafka broker would stop serving.
  *
  * Kafka: controller/ReplicationControlManager.java, unregisterBroker
  */
@@ -46,7 +46,7 @@ export function unregisterBrokerHandler({ metadata }: AdminServices): ApiHandler
       ? apiError('BROKER_ID_NOT_REGISTERED', `Broker ID ${brokerId} is not currently registered`)
       : yield* attemptedInSteps(
           metadata.change(() =>
-            // Another request may have been first.
+            // Another request may have unregistered the broker meanwhile.
             metadata.image.otherBrokers.has(brokerId)
               ? [{ kind: 'unregister-broker', brokerId, brokerEpoch }]
               : [],

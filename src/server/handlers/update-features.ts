@@ -20,7 +20,7 @@ import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { AdminServices } from '../services.ts'
 
-/** The message of success, which Kafka's results have. */
+/** The result of a successful update. Kafka sends the message "NONE" with it. */
 const DONE = apiError('NONE', 'NONE')
 /** The last version with a result for each feature. */
 const RESULTS_VERSION = 1

@@ -17,12 +17,16 @@ import { MARKER_BYTES } from '../transactions/markers.ts'
 import type { BrokerServices } from '../services.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
-/** `request.timeout.ms` of the brokers that coordinate transactions. */
+/**
+ * How long a request waits for its markers to be replicated. This is the `request.timeout.ms` of
+ * the brokers that coordinate transactions.
+ */
 const REPLICATION_MS = 30_000
 
 /**
- * Appends markers as they are asked for, without a look at the coordinator: the way to end a transaction that no
- * coordinator knows. The answer waits for the other replicas: the coordinator forgets the transaction after it.
+ * Appends the requested markers without consulting the transaction coordinator, so the request can
+ * also end a transaction that no coordinator knows. The response waits for the followers, because a
+ * coordinator forgets the transaction once it has the response.
  *
  * Kafka: core/server/KafkaApis.scala, handleWriteTxnMarkersRequest
  */
@@ -59,7 +63,8 @@ export function* writeAsLeader(
     }
     const { transactionResult, ...ids } = marker
     const outcome = transactionResult ? 'COMMIT' : 'ABORT'
-    // As it is led now: another broker may lead it when the marker is flushed.
+    // Look the partition up before the write, because another broker may lead it by the time the
+    // marker is flushed.
     const partition = replicas.partition(topic, partitionIndex)
     const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
     const error = typeof written === 'string' ? written : yield* awaitInSteps(written)

@@ -1,9 +1,16 @@
+/**
+ * Parses the error that a test wants an interceptor to inject into a response
+ * (server/interceptors/interceptors.ts).
+ */
 import { inspect } from 'node:util'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { editDistance } from '../../base/text/edit-distance.ts'
 
-/** The names that kafkajs, librdkafka, kafka-python and older Java clients have in the place of Kafka's. */
+/**
+ * Maps the names that kafkajs, librdkafka, kafka-python and older Java clients use for errors to
+ * Kafka's names.
+ */
 const CLIENT_NAMES = {
   GROUP_COORDINATOR_NOT_AVAILABLE: 'COORDINATOR_NOT_AVAILABLE',
   GROUP_LOAD_IN_PROGRESS: 'COORDINATOR_LOAD_IN_PROGRESS',

@@ -23,7 +23,7 @@ import { addTopicNames } from './topic-names.ts'
 
 /** A registered interceptor. */
 export interface Interception {
-  /** How many requests it has seen. */
+  /** The number of requests that the interceptor has been called for. */
   readonly calls: number
   remove(): void
   [Symbol.dispose](): void
@@ -38,12 +38,16 @@ interface Entry {
 }
 
 /**
- * Functions that tests put between requests and their handlers. The newest interceptor of an api is asked first, the next
- * one only if it passes the request.
+ * The interceptors of a broker: functions that tests put between requests and their handlers, to
+ * delay or fail a request or to close its connection. The newest interceptor of an API is called
+ * first, and the next one only if that passes the request on.
  */
 export class Interceptors {
   readonly #entries = new Map<number, Entry[]>()
-  /** Ends the wait of the requests that interceptors hold. Its reason is the {@link Decision} for them. */
+  /**
+   * The controller that is aborted to release the requests that interceptors are delaying. The
+   * reason of the abort is the {@link InterceptorDecision} for them.
+   */
   #released = new AbortController()
   readonly #unanswered = new Set<Promise<Answer>>()
 
@@ -71,8 +75,8 @@ export class Interceptors {
   }
 
   /**
-   * Removes all interceptors, and resolves when the requests that they hold are served. Closing their connections instead
-   * would make the clients send them again later.
+   * Removes all interceptors, and resolves when the requests that they were delaying are served.
+   * Closing their connections instead would make the clients send them again later.
    */
   async clear(): Promise<void> {
     this.#entries.clear()
@@ -81,14 +85,15 @@ export class Interceptors {
     await Promise.allSettled(this.#unanswered)
   }
 
-  /** Ends all delays; the delayed requests' connections close. */
+  /** Ends all delays, and closes the connections of the delayed requests. */
   stop(): void {
     this.#released.abort('close' satisfies Decision)
   }
 
   /**
-   * Returns what the dispatcher of one listener needs to apply the interceptors.
-   * @param onFailure receives what an interceptor throws, which is a process warning otherwise
+   * Returns the hook through which the dispatcher of one listener applies the interceptors.
+   * @param onFailure receives the errors that interceptors throw. Without it they become process
+   * warnings.
    */
   forListener(services: BrokerServices, onFailure: BrokerOptions['onFailure']): RequestInterceptor {
     return {
@@ -118,7 +123,11 @@ export class Interceptors {
     }
   }
 
-  /** @param closed aborts when the request's connection closes */
+  /**
+   * Calls the interceptors of the request's API, waits out their delays, and resolves to the
+   * decision.
+   * @param closed aborts when the request's connection closes
+   */
   async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<Decision> {
     const { api } = request
     const released = this.#released.signal
@@ -138,7 +147,11 @@ export class Interceptors {
   }
 }
 
-/** Neither a stop nor a reset waits for an interceptor that never answers. */
+/**
+ * Returns an interceptor's result. If that is a promise, it resolves early to the reason of
+ * `signal` when that aborts, so that a stop or a reset does not wait for an interceptor that never
+ * answers.
+ */
 function unlessReleased(intervention: unknown, signal: AbortSignal): unknown {
   // An async interceptor in a Jest test returns a promise of another realm, which `instanceof` would miss.
   if (!isPromise(intervention)) return intervention
@@ -171,7 +184,7 @@ function warnOf({ api }: InterceptedRequest, error: unknown): void {
   })
 }
 
-/** A reader at the body of a request. */
+/** Returns a reader that is positioned at the body of a request. */
 function readerOf(frame: Buffer, { maxElements }: ApiHandler): ProtocolReader {
   const { reader } = readRequestStart(frame)
   reader.limitElements(maxElements)

@@ -1,3 +1,8 @@
+/**
+ * The types of interceptors, which are functions that tests put before the broker's request
+ * handlers, and the validation of what they return (an intervention).
+ * server/interceptors/interceptors.ts applies them.
+ */
 import { inspect } from 'node:util'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
@@ -13,9 +18,9 @@ export interface InterceptedRequest<A extends ApiName = ApiName> {
   readonly api: A
   readonly apiVersion: number
   readonly clientId: string | null
-  /** The connection's number, from 1. */
+  /** The number of the request's connection, counted from 1. */
   readonly connectionId: number
-  /** `ANONYMOUS` on a listener without authentication. */
+  /** The authenticated user, or `ANONYMOUS` on a listener without authentication. */
   readonly user: string
   /**
    * The request's fields by Kafka's names. A topic has its name even if the client has sent only its id.
@@ -24,16 +29,16 @@ export interface InterceptedRequest<A extends ApiName = ApiName> {
   readonly body: A extends FailableApi ? WithTopicNames<RequestOf<A>> : unknown
 }
 
-/** What happens to a request. */
+/** The result of an interceptor, which says what happens to the request. */
 export type Intervention<A extends ApiName = ApiName> =
-  /** It is served. */
+  /** The request is served normally. */
   | void
   | 'pass'
-  /** The connection ends; the request is not handled. */
+  /** The connection is closed, and the request is not handled. */
   | 'close'
-  /** It is served, and the connection ends before the answer. */
+  /** The request is handled, and the connection is closed before the response is sent. */
   | 'close-after'
-  /** After a delay `then`, which is `pass` by default. */
+  /** The request is delayed, and then treated as `then` says, which is `pass` by default. */
   | { readonly delayMs: number; readonly then?: Intervention<A> }
   /** The response has this error where Kafka would put it; the request is not handled. */
   | (A extends FailableApi ? { readonly error: InjectedError } : never)
@@ -42,7 +47,7 @@ export type Interceptor<A extends ApiName = ApiName> = (
   request: InterceptedRequest<A>,
 ) => Intervention<A> | Promise<Intervention<A>>
 
-/** What happens to a request once its delays are over. */
+/** The fate of a request once its delays are over. */
 export type Decision = 'pass' | 'close' | 'close-after' | { readonly error: ErrorName }
 
 /** An {@link Intervention} with its defaults, and with Kafka's name of its error. */
@@ -52,7 +57,7 @@ export type CheckedIntervention =
 
 const ANY: OptionType = { expected: 'anything', accepts: () => true }
 const FIELDS = { delayMs: ANY, error: ANY, then: ANY }
-/** Node runs a timer with a longer delay at once. */
+/** The longest possible delay. Node runs a timer with a longer one at once. */
 const MAX_DELAY_MS = 0x7fffffff
 
 /**
@@ -101,13 +106,21 @@ export function failNext<A extends FailableApi>(
   return interveneNext(times, { error: injectedErrorOf(error) })
 }
 
-/** Returns an interceptor for the next `times` requests. One whose response has no place for the error does not count. */
+/**
+ * Returns an interceptor that applies an intervention to the next `times` requests. A request whose
+ * response has no place for the error does not count.
+ */
 export function interveneNext(times: number, intervention: CheckedIntervention): Interceptor {
   let left = times
   return (request) => (hasEffect(intervention, request) && left-- > 0 ? intervention : 'pass')
 }
 
-/** @param request undefined if a test's own interceptor calls this one without passing it on */
+/**
+ * Whether an intervention would affect a request. Only some Metadata requests are unaffected,
+ * because their responses have no place for the error.
+ * @param request undefined if a test's own interceptor calls the one from {@link interveneNext}
+ * without passing the request on
+ */
 function hasEffect(
   intervention: CheckedIntervention,
   request: InterceptedRequest | undefined,

@@ -1,6 +1,9 @@
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 
-/** A request after {@link addTopicNames}. A `topicId` that Kafka gives no field for a name has gained `name`. */
+/**
+ * The type of a request body after {@link addTopicNames}. A struct that has a `topicId` but no
+ * field for the topic's name gains `name`.
+ */
 export type WithTopicNames<Body> = Body extends readonly (infer Element)[]
   ? readonly WithTopicNames<Element>[]
   : Body extends Uint8Array | string | number | bigint | boolean | null

@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../protocol/messages/alter-client-quotas-response.ts'
 import { ALTER_CONFIGS_REQUEST } from '../../../protocol/messages/alter-configs-request.ts'

@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../../protocol/messages/consumer-group-describe-response.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
@@ -28,7 +32,9 @@ import { NO_BYTES } from '../../../protocol/reader.ts'
 import { failing, onPartitions } from './failure.ts'
 
 const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: '' }
-/** A group's coordinator reports these errors for each partition. */
+/**
+ * The errors that a group coordinator reports for each partition instead of for the whole group.
+ */
 const OF_TOPICS = [
   'TOPIC_AUTHORIZATION_FAILED',
   'UNKNOWN_TOPIC_ID',

@@ -7,8 +7,9 @@ import { TOPIC_ERRORS } from './topics.ts'
 import { TRANSACTION_ERRORS } from './transactions.ts'
 
 /**
- * The error responses by API. If a response has error codes at several levels, an error stands at the level where Kafka
- * reports it when it really occurs, because clients look for it only there.
+ * The builders of the responses with which a test's interceptor fails a request, by API. If a
+ * response has error codes at several levels, the error is put at the level where Kafka reports it
+ * when it really occurs, because clients look for it only there.
  *
  * Kafka: common/requests/…Request.java, getErrorResponse; core/server/KafkaApis.scala
  */

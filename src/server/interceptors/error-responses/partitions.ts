@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import { runToCompletion } from '../../../base/concurrency/steps.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../../protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../../protocol/messages/alter-replica-log-dirs-response.ts'

@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../protocol/messages/alter-user-scram-credentials-request.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../protocol/messages/alter-user-scram-credentials-response.ts'
 import { CREATE_ACLS_REQUEST } from '../../../protocol/messages/create-acls-request.ts'

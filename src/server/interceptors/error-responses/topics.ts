@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import type { ErrorName } from '../../../base/error-codes.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../protocol/messages/alter-partition-reassignments-request.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../protocol/messages/alter-partition-reassignments-response.ts'
@@ -21,7 +25,10 @@ import { METADATA_RESPONSE } from '../../../protocol/messages/metadata-response.
 import { metadataHandler } from '../../handlers/metadata.ts'
 import { failing, onPartitions } from './failure.ts'
 
-/** Where a Metadata response has an error. Kafka reports the error of a topic only to a request that names the topic. */
+/**
+ * Returns the level of a Metadata response at which an error belongs, or undefined if the response
+ * has no place for it. Kafka reports the error of a topic only to a request that names the topic.
+ */
 export function metadataErrorLevel(
   { topics }: MetadataRequest,
   version: number,
@@ -37,7 +44,7 @@ export function metadataErrorLevel(
 export const TOPIC_ERRORS = {
   Metadata: failing(METADATA_REQUEST, METADATA_RESPONSE, async (request, failure) => {
     const { error, errorCode, is, version, served, services } = failure
-    // A read-only handler creates no missing topic.
+    // The handler is made read-only so that it does not auto-create missing topics.
     const response = await served(metadataHandler({ ...services, readOnly: true }))
     const { topics } = response
     switch (metadataErrorLevel(request, version, error)) {

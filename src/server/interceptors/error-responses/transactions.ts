@@ -1,3 +1,7 @@
+/**
+ * Builds the responses with which a test's interceptor fails a request with a chosen error.
+ * server/interceptors/error-responses/index.ts collects those of all APIs.
+ */
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../protocol/messages/add-offsets-to-txn-request.ts'
 import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../protocol/messages/add-offsets-to-txn-response.ts'
 import {
