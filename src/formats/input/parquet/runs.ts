@@ -2,8 +2,9 @@ import { readVarInt } from 'hyparquet/src/thrift.js'
 import { type Reader, readerOf } from '../../parquet/thrift.ts'
 
 /**
- * Small numbers in Parquet's mix of run-length encoding and bit packing, one by one. The library unpacks a whole page, in which a few
- * bytes of a sparse column stand for a million numbers. Each run begins with a varint:
+ * Decodes Parquet's hybrid of run-length encoding and bit packing, which holds levels and
+ * dictionary indexes, one number at a time. hyparquet would unpack a whole page, in which a few
+ * bytes of a sparse column can stand for a million numbers. Each run begins with a varint:
  *
  *   count << 1            one number in whole bytes, which occurs `count` times
  *   count / 8 << 1 | 1    `count` numbers of `width` bits, lowest bit first
@@ -15,7 +16,7 @@ export class Runs {
   readonly #reader: Reader
   readonly #width: number
   #left = 0
-  /** It is -1 in a packed run. */
+  /** The number that the current run repeats, or -1 in a bit-packed run. */
   #repeated = 0
   #position = 0
   #bit = 0
@@ -34,7 +35,10 @@ export class Runs {
     return this.#repeated === -1 ? this.#unpack() : this.#repeated
   }
 
-  /** Passes over the further occurrences of the last number in its run, up to `max`, and returns how many they are. */
+  /**
+   * Skips up to `max` further repetitions of the last number in its run, and returns how many it
+   * has skipped.
+   */
   skipRepeats(max: number): number {
     if (this.#width === 0) return max
     const count = this.#repeated === -1 ? 0 : Math.min(max, this.#left)

@@ -2,17 +2,23 @@ import { TemporaryFile } from '../../../sources/objects/temporary-file.ts'
 import type { ParquetSource } from '../../parquet/file.ts'
 import type { Input } from '../input.ts'
 
-/** Holds Parquet from stdin or a pipe in a temporary file, which all readings of an import share. Close it. */
+/**
+ * Spools Parquet from stdin or a pipe to a temporary file, because the format must be read from its
+ * footer. All reads of one import share that file. The caller must close it.
+ */
 export class PipedParquet {
   #file: TemporaryFile | undefined
   #size: Promise<number> | undefined
 
-  /** Whether a reading has found the input to be Parquet. A later one may not see its beginning any more. */
+  /**
+   * Whether an earlier read has found the input to be Parquet. A later read may be unable to see
+   * the input's beginning, and so to detect its format.
+   */
   get isHeld(): boolean {
     return this.#file !== undefined
   }
 
-  /** The first call reads the input to its end. */
+  /** Returns the spooled file as a source. The first call reads the input to its end. */
   async open(input: Input): Promise<ParquetSource> {
     const { name } = input
     const hint = 'name a file, or set TMPDIR to a directory with more room'

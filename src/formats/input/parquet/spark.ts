@@ -1,6 +1,7 @@
 /**
- * Spark 4.0 does not annotate a VARIANT. Only its own schema, which it stores in the footer as JSON,
- * tells one from a struct with the same fields.
+ * Finds the VARIANT columns of a Parquet file that Spark 4.0 wrote, which does not annotate them.
+ * Only Spark's own schema, which it stores in the footer as JSON, distinguishes a VARIANT from a
+ * struct with the same fields.
  *
  * Spark: sql/types/DataType.scala
  */
@@ -11,7 +12,10 @@ import { findVariantMetadata } from './variant.ts'
 
 const SCHEMA_KEY = 'org.apache.spark.sql.parquet.row.metadata'
 
-/** Annotates each group that Spark's schema calls a variant. */
+/**
+ * Sets the logical type VARIANT, in `schema` itself, on each group that Spark's schema calls a
+ * variant.
+ */
 export function markSparkVariants(metadata: FileMetaData, schema: SchemaTree): void {
   const text = metadata.key_value_metadata?.find(({ key }) => key === SCHEMA_KEY)?.value
   if (text?.includes('"variant"') !== true) return
@@ -26,7 +30,10 @@ export function markSparkVariants(metadata: FileMetaData, schema: SchemaTree): v
   mark(schema, type)
 }
 
-/** Another program may have kept Spark's schema and changed the columns, so both must agree. */
+/**
+ * Walks both schemas together. They must agree on a variant, because another program may have kept
+ * Spark's schema and changed the columns.
+ */
 function mark(node: SchemaTree | undefined, type: unknown): void {
   if (node === undefined) return
   if (type === 'variant' && findVariantMetadata(node) !== undefined)

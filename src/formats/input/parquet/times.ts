@@ -9,13 +9,16 @@ const FORMATS = {
 }
 const textBuffer = new RowBuffer()
 
-/** A time that is finer than milliseconds. Its text is ISO 8601: a number would lose digits in most programs that read JSON. */
+/**
+ * A Parquet timestamp in microseconds or nanoseconds. It is written to JSON as text in ISO 8601,
+ * because most programs that read JSON would lose digits of a number.
+ */
 export class FineTime {
   readonly #count: bigint
   readonly #digits: 6 | 9
   readonly #isUtc: boolean
 
-  /** @param count microseconds (6 digits) or nanoseconds (9) since 1970 */
+  /** @param count Microseconds since 1970 if `digits` is 6, and nanoseconds if it is 9. */
   constructor(count: bigint, digits: 6 | 9, isUtc: boolean) {
     this.#count = count
     this.#digits = digits
@@ -42,7 +45,10 @@ export class FineTime {
   }
 }
 
-/** A time of day such as `13:05:00.250`, from its count of units since midnight. A second has `digits` decimal places of them. */
+/**
+ * Formats a time of day such as `13:05:00.250`, from a count since midnight in units of
+ * 10^-`digits` seconds.
+ */
 export function timeOfDayText(count: number, digits: number): string {
   const seconds = Math.floor(count / 10 ** digits)
   const clock = [seconds / 3600, (seconds / 60) % 60, seconds % 60]

@@ -11,17 +11,18 @@ import { dateText } from '../../../base/text/iso-time.ts'
 import { FineTime, timeOfDayText } from './times.ts'
 
 /**
- * The values of Parquet with all their digits, and their JSON. The library makes doubles of decimals and milliseconds of all times,
- * so these types are converted here. Text stays bytes.
+ * Converts the stored values of a Parquet file by their logical types, and writes them as JSON, for
+ * `import`. hyparquet would turn decimals into doubles and all times into milliseconds, so those
+ * types are converted here, with all their digits. Text stays UTF-8 bytes.
  */
 
 export type ColumnDecoder = Parameters<typeof convert>[1]
 
 const QUOTE = 0x22
-/** The day 1970-01-01 in the times of 96 bits that Impala and Spark write. */
+/** The Julian day number of 1970-01-01, for the INT96 timestamps that Impala and Spark write. */
 const JULIAN_1970 = 2_440_588n
 
-/** A decimal, as its digits. */
+/** A decimal as exact text. */
 export class Decimal {
   readonly text: string
 
@@ -32,7 +33,10 @@ export class Decimal {
   }
 }
 
-/** A list whose items are read from its columns while it is written, because there may be millions. It must be used exactly once. */
+/**
+ * A lazy list, whose items are read from its columns while it is written, because there may be
+ * millions. `forEach` must be called exactly once.
+ */
 export class Items<T = unknown> {
   readonly forEach: (use: (item: T, index: number) => void) => void
 
@@ -41,7 +45,7 @@ export class Items<T = unknown> {
   }
 }
 
-/** The entries of a map, which may have a key twice. */
+/** The entries of a Parquet map, which may have the same key twice. */
 export class Entries {
   readonly entries: Items<readonly [key: unknown, value: unknown]>
 
@@ -63,10 +67,13 @@ export function isVariant({ element }: SchemaTree): boolean {
   return element.logical_type?.type === 'VARIANT'
 }
 
-/** A double has every decimal with so many digits, and prints it with the same. */
+/** The most digits of a decimal that a double always holds, and prints unchanged. */
 const DOUBLE_DIGITS = 15
 
-/** Inside a VARIANT a decimal has no trailing zeros. */
+/**
+ * Converts a decimal to its form inside a VARIANT, which has no trailing zeros. Any other value is
+ * returned as it is.
+ */
 export function inVariant(value: unknown): unknown {
   if (!(value instanceof Decimal)) return value
   const text = value.text.includes('.') ? value.text.replace(/\.?0*$/, '') : value.text
@@ -74,19 +81,30 @@ export function inVariant(value: unknown): unknown {
   return digits <= DOUBLE_DIGITS ? Number(text) : new WrittenJson(Buffer.from(text))
 }
 
-/** A string of a VARIANT. No column says that it is text, so it stays bytes only if it is not UTF-8. */
+/**
+ * Converts a string of a VARIANT. No column type marks it as text, so it becomes a string here, and
+ * stays bytes only if it is not UTF-8.
+ */
 export function variantText(bytes: Uint8Array): unknown {
   const text = asBuffer(bytes).toString()
   return text.includes('\ufffd') && !isUtf8(bytes) ? bytes : text
 }
 
-/** How the values of a file are shown where there is a choice. */
+/** The options for the values that can be written to JSON in several ways. */
 export interface ValueOptions {
-  /** A time of day is the number of its units since midnight by default. */
+  /**
+   * How a time of day is written. The default is the number of its units since midnight, or text if
+   * `hasSchema` is set.
+   */
   readonly timeOfDay?: 'number' | 'text' | undefined
-  /** The file is a decoded export, whose floats get the digits that their decoder showed. */
+  /**
+   * Whether the file is an export of decoded records, whose floats get the digits that their
+   * decoder printed.
+   */
   readonly isDecoded?: boolean | undefined
-  /** A schema encodes the values. Its fields may have other units, so times become text. */
+  /**
+   * Whether a schema will encode the values. Its fields may have other units, so times become text.
+   */
   readonly hasSchema?: boolean | undefined
 }
 
@@ -98,7 +116,10 @@ const DIGITS_OF_UNITS: Readonly<Record<string, number>> = { MILLIS: 3, MICROS: 6
 
 type Conversion = (stored: unknown) => unknown
 
-/** Turns what a column stores into its value; undefined if that is the value already. */
+/**
+ * Returns the function that converts a column's stored values, or undefined if they need no
+ * conversion.
+ */
 export function conversionOf(
   decoder: ColumnDecoder,
   options: ValueOptions,
@@ -168,7 +189,7 @@ function ownConversionOf(
   return is('JSON') ? (stored: Uint8Array) => new JsonValue(asBuffer(stored)) : undefined
 }
 
-/** Big-endian, in two's complement. */
+/** Reads a big-endian integer in two's complement. */
 function integerOf(bytes: Uint8Array): bigint {
   return BigInt.asIntN(bytes.length * 8, BigInt(`0x0${asBuffer(bytes).toString('hex')}`))
 }
@@ -182,7 +203,10 @@ function intervalOf(stored: Uint8Array): unknown {
   }
 }
 
-/** Writes a value as {@link jsonTextOf} does, with the types above and without a string for each text. */
+/**
+ * Writes a value as JSON, as {@link jsonTextOf} does. It also knows the classes of this file, and
+ * makes no string of text that is bytes.
+ */
 export function writeJson(target: RowBuffer, value: unknown): void {
   if (typeof value !== 'object' || value === null) {
     if (typeof value === 'string') target.jsonString(Buffer.from(value))
@@ -211,7 +235,10 @@ export function writeJson(target: RowBuffer, value: unknown): void {
   } else writeObject(target, value instanceof Entries ? value.entries : Object.entries(value))
 }
 
-/** Most numbers are counts or prices. Their digits are written directly, because a string for each took a fifth of an import. */
+/**
+ * Writes a number. Most are counts or prices, whose digits are written directly, because making a
+ * string for each took a fifth of an import's time.
+ */
 function writeNumber(target: RowBuffer, value: number): void {
   const cents = Math.round(Math.abs(value) * 100)
   if (!(cents < 2 ** 31 && cents / 100 === Math.abs(value))) return target.ascii(jsonTextOf(value))
@@ -237,7 +264,7 @@ function writeObject(target: RowBuffer, entries: Entries['entries']): void {
     if (index > 0) target.ascii(',')
     const start = target.length
     writeJson(target, key)
-    // The key of a map can be of any type, but that of JSON is a string.
+    // A map's key can have any type, but a JSON member's name must be a string.
     if (target.since(start)[0] !== QUOTE) {
       const json = Buffer.from(target.since(start))
       target.length = start

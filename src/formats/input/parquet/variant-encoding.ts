@@ -1,5 +1,5 @@
 /**
- * The binary encoding of a VARIANT. All numbers are little-endian.
+ * Decodes the binary encoding of Parquet's VARIANT. All numbers are little-endian.
  *
  *   metadata  header      uint8   version (4 bits), sorted (1), unused (1), bytes of a number - 1 (2)
  *             count       number
@@ -14,7 +14,8 @@
  *     3 array             the bits: bytes of an offset - 1 (2), large (1);
  *                         count, count + 1 offsets, values
  *
- * The library's decoder rounds decimals, and loses a field named `__proto__` and a leading U+FEFF.
+ * hyparquet's decoder is not used, because it rounds decimals, and loses a field named `__proto__`
+ * and a leading U+FEFF.
  *
  * Parquet: parquet-format, VariantEncoding.md
  */
@@ -32,7 +33,10 @@ import {
 const VERSION = 1
 const [PRIMITIVE, SHORT_STRING, OBJECT] = [0, 1, 2]
 
-/** An object of a VARIANT. It inherits no `__proto__`, so that any name is that of a field. */
+/**
+ * An object of a VARIANT. It does not inherit from `Object`, so that any name, even `__proto__`, is
+ * an ordinary field.
+ */
 export class VariantObject {
   [name: string]: unknown
 }
@@ -40,7 +44,7 @@ Object.setPrototypeOf(VariantObject.prototype, null)
 
 /**
  * Decodes the values that share one `metadata`. Throws RangeError for damaged bytes, and Error for
- * what is not supported.
+ * an unsupported version or type.
  */
 export class VariantDecoder {
   readonly metadata: Buffer
@@ -48,7 +52,10 @@ export class VariantDecoder {
   readonly #numberBytes: number
   readonly #nameCount: number
   readonly #names = new Map<number, string>()
-  /** Each value has a byte of its own. Offsets that share bytes could describe far more. */
+  /**
+   * The number of values that may still be decoded. Each valid value takes at least one byte, but
+   * damaged offsets that point to the same bytes could describe far more.
+   */
   #valuesLeft = 0
 
   constructor(metadata: Buffer, options: ValueOptions) {
@@ -105,6 +112,9 @@ export class VariantDecoder {
   }
 }
 
+/**
+ * Decodes a primitive whose bytes begin at `at`. The type numbers are those of VariantEncoding.md.
+ */
 function primitiveAt(bytes: Buffer, at: number, type: number, options: ValueOptions): unknown {
   switch (type) {
     case 0:

@@ -1,8 +1,8 @@
 /**
- * Puts a VARIANT together from its columns. Each part of it is a group with an encoded `value`, a
- * `typed_value`, or both. A `typed_value` is a plain column, a list of such groups, or a struct with
- * such a group for each field. Only the schema tells which is which, because a field of the user's
- * may have the same names.
+ * Reassembles a Parquet VARIANT from its shredded columns. Each part of it is a group with an
+ * encoded `value`, a `typed_value`, or both. A `typed_value` is a plain column, a list of such
+ * groups, or a struct with such a group for each field. Only the schema shows which is which,
+ * because the user's fields may have the same names.
  *
  * Parquet: parquet-format, VariantShredding.md
  */
@@ -13,17 +13,23 @@ import { findListElement, isRepeated } from './lists.ts'
 import { isText, type ValueOptions } from './values.ts'
 import { VariantDecoder, VariantObject } from './variant-encoding.ts'
 
-/** A group as a plain struct. It lacks what the schema lacks. */
+/** One such group, read as a plain struct. A member that the schema lacks is absent. */
 interface Group {
   readonly metadata?: Uint8Array | null
   readonly value?: Uint8Array | null
   readonly typed_value?: unknown
 }
 
-/** Gives undefined for a field that its object does not have. */
+/**
+ * Converts a stored part of a VARIANT to its value. Returns undefined for a field that is missing
+ * from its object.
+ */
 type Reading<Stored> = (stored: Stored, decoder: VariantDecoder) => unknown
 
-/** @returns what turns the struct of a VARIANT into its value. Both throw for a shape that is not supported. */
+/**
+ * Returns a function that converts the stored struct of a VARIANT to its value. Both throw for a
+ * shape that is not supported.
+ */
 export function variantReaderOf(
   node: SchemaTree,
   options: ValueOptions,
@@ -41,7 +47,7 @@ export function variantReaderOf(
       if ((group.value ?? group.typed_value ?? null) === null) return null
       throw new Error(`the VARIANT ${node.path.join('.')} has a value without metadata`)
     }
-    // Most rows have the names of the row before.
+    // The decoder is reused, because most rows have the same metadata as the row before.
     if (decoder?.metadata.equals(group.metadata) !== true)
       decoder = new VariantDecoder(Buffer.from(group.metadata), options)
     return read(group, decoder) ?? null
@@ -53,7 +59,8 @@ export function findVariantMetadata({ children }: SchemaTree): SchemaTree | unde
 }
 
 function groupReading(node: SchemaTree): Reading<Group | null> {
-  // The format leaves the names that begin with an underscore to its writers.
+  // The format reserves names that begin with an underscore for the writers' own use, so they are
+  // ignored.
   const children = node.children.filter(({ element }) => !element.name.startsWith('_'))
   const value = children.find((child) => child.element.name === 'value' && isBinary(child))
   const typed = children.find(({ element }) => element.name === 'typed_value')
