@@ -1,3 +1,9 @@
+/**
+ * Validates dynamic broker configs before they are stored in the metadata. A Kafka broker may read
+ * the same metadata, so even configs that kafkats ignores must be acceptable to Kafka. A fault is
+ * the message that says why a config is invalid, and `level` is the feature level of
+ * `metadata.version`.
+ */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
@@ -15,6 +21,7 @@ import { atLeast, parseConfigValue, withoutBlanks } from '../../internal-topics/
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './topic-manager.ts'
 
+/** New values by config name. Undefined removes a config. */
 type Changes = ReadonlyMap<string, string | undefined>
 
 const RETENTION = 'log.retention.ms'
@@ -31,7 +38,10 @@ const THREAD_COUNTS = [
   'remote.log.reader.threads',
 ]
 
-/** The least values that Kafka's brokers take, where the tables have none. */
+/**
+ * The minimum values that Kafka's brokers accept, for the configs whose definitions here have no
+ * minimum.
+ */
 const LEAST: Readonly<Record<string, number>> = {
   'background.threads': 1,
   'follower.replication.throttled.rate': 0,
@@ -48,7 +58,11 @@ const LEAST: Readonly<Record<string, number>> = {
   'replica.alter.log.dirs.io.max.bytes.per.second': 0,
 }
 
-/** Checks the settings of a single node. @param node '' for those of all brokers */
+/**
+ * Validates a change of broker configs on a single node, and returns the error if there is one.
+ * @param node the broker id, or the empty string for the defaults of all brokers
+ * @param next all configs of that resource after the change
+ */
 export function checkBroker(
   node: string,
   next: ConfigValues,
@@ -68,10 +82,11 @@ export function checkBroker(
 }
 
 /**
- * Why a broker of Kafka would refuse settings. Those of a cluster are not for kafkats alone.
+ * Returns the reason why a Kafka broker would refuse these configs, or undefined if it would accept
+ * them. The configs of a cluster are shared with Kafka's brokers.
  *
  * Kafka: core/server/DynamicBrokerConfig.scala, validate; KafkaConfig.scala, validateValues
- * @param node '' for those of all brokers
+ * @param node the broker id, or the empty string for the defaults of all brokers
  */
 export function* kafkaBrokerFault(
   node: string,
@@ -83,12 +98,18 @@ export function* kafkaBrokerFault(
   return (yield* brokerFault(node, meant, level, () => undefined)) ?? rangeFault(meant)
 }
 
-/** To Kafka's brokers any negative retention is unlimited. */
+/**
+ * Turns any negative `log.retention.ms` into -1, because Kafka's brokers take it as unlimited.
+ * Other values are returned unchanged.
+ */
 export function meantValue(name: string, text: string): string {
   return name === RETENTION && /^-0*[1-9]\d{0,18}$/.test(text.trim()) ? '-1' : text
 }
 
-/** Why no log could be opened with such settings. */
+/**
+ * Returns the reason why no log could be opened with these topic configs, or undefined if they are
+ * valid.
+ */
 export function logFault(properties: ConfigProperties): string | undefined {
   try {
     parseLogConfig(properties)
@@ -99,7 +120,12 @@ export function logFault(properties: ConfigProperties): string | undefined {
   }
 }
 
-/** @param isFixed as for {@link alterationFault} */
+/**
+ * Checks that the configs may be altered, that their values parse, and that logs can be opened with
+ * them.
+ * @param isFixed whether a config cannot be altered while the broker runs; see
+ * {@link alterationFault}
+ */
 function* brokerFault(
   node: string,
   values: ConfigValues,
@@ -114,7 +140,8 @@ function* brokerFault(
     const base = baseName(name)
     const kafka = settings.get(base)
     const key = BROKER_CONFIGS.get(name) ?? (kafka && { ...kafka, documentation: '' })
-    // Any text is a list. With the prefixes of listeners one request can have millions of words.
+    // A list without a check is not parsed: any text is a valid list, and with listener prefixes
+    // one request can have millions of items.
     if (key === undefined || (key.type === 'LIST' && !('check' in key))) continue
     const parsed = parseConfigValue(base, key, text)
     if ('error' in parsed) return parsed.error
@@ -142,7 +169,10 @@ function rangeFault(values: Changes): string | undefined {
   return `requirement failed: ${RETENTION} must be unlimited (-1) or, greater than or equal to 1`
 }
 
-/** Settings without effect here, with which a Kafka would not start, or would drop all others. Its defaults count as the current values. */
+/**
+ * Checks configs that have no effect in kafkats, but with which Kafka would not start, or would
+ * drop all other dynamic configs. Kafka's defaults stand in for the current values.
+ */
 function startFault(changes: Changes, level: number): string | undefined {
   const settings = brokerSettingsAt(level)
   for (const name of THREAD_COUNTS) {

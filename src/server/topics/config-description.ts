@@ -23,7 +23,12 @@ import {
 } from '../../internal-topics/configs/topic-config-table.ts'
 import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../base/concurrency/steps.ts'
 
-/** The sources of a value. Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource */
+/**
+ * The sources of a config value. `node` and `cluster` are the dynamic configs of this broker and of
+ * all brokers, `given` is the static config from the broker's start, and `fallback` is the default.
+ *
+ * Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource
+ */
 export const CONFIG_SOURCES = {
   topic: 1,
   node: 2,
@@ -37,7 +42,7 @@ export const CONFIG_SOURCES = {
 /** A synonym of a setting, and its value. */
 export interface ConfigSynonym {
   readonly name: string
-  /** Null for a secret. */
+  /** The value, or null for a secret. */
   readonly value: string | null
   readonly source: number
 }
@@ -45,19 +50,23 @@ export interface ConfigSynonym {
 export interface ConfigDescription extends ConfigSynonym {
   readonly readOnly: boolean
   readonly isSensitive: boolean
-  /** In order of precedence. */
+  /** All values that apply to the setting, in order of precedence. */
   readonly synonyms: readonly ConfigSynonym[]
   readonly type: number
   readonly documentation: string | null
 }
 
-/** Settings of the broker that come from other options: its id, its directory, its address. */
+/**
+ * The broker settings whose values come from its start options, such as its id, directory and
+ * address.
+ */
 export type BrokerFacts = ReadonlyMap<string, string>
 
 const UNKNOWN_TYPE = 0
 
 /**
- * Describes settings: their values and sources.
+ * Describes the settings of topics, groups and brokers for DescribeConfigs: their values, and the
+ * sources of those.
  *
  * Kafka: core/server/ConfigHelper.scala
  */
@@ -70,7 +79,10 @@ export class ConfigDescriber {
     this.#image = image
   }
 
-  /** All settings of a topic with `own`; those that have not been set in the order of their names. */
+  /**
+   * Describes all settings of a topic, in the order of their names.
+   * @param own the values that are set on the topic itself
+   */
   topic(own: ConfigValues): ConfigDescription[] {
     const known = [...topicConfigsAt(this.#level)].filter(
       ([name]) => isShown(name) || own.has(name),
@@ -90,17 +102,17 @@ export class ConfigDescriber {
     })
   }
 
-  /** All settings of a group with `own`. */
+  /** Describes all settings of a group on which the values `own` are set. */
   group(own: ConfigValues): ConfigDescription[] {
     return described(groupConfigsAt(this.#level), own, CONFIG_SOURCES.group, true)
   }
 
-  /** All settings of a subscription to client metrics with `own`. */
+  /** Describes all settings of a client metrics subscription on which the values `own` are set. */
   clientMetrics(own: ConfigValues): ConfigDescription[] {
     return described(CLIENT_METRICS_CONFIGS, own, CONFIG_SOURCES.clientMetrics, false)
   }
 
-  /** All settings of this node. */
+  /** Describes all settings of this broker. */
   *node(facts: BrokerFacts): Steps<ConfigDescription[]> {
     const image = this.#image()
     const names = new Set(this.#settings.keys())
@@ -111,7 +123,7 @@ export class ConfigDescriber {
     )
   }
 
-  /** The settings of all nodes. */
+  /** Describes the dynamic settings that are set as defaults for all brokers. */
   *cluster(): Steps<ConfigDescription[]> {
     const image = this.#image()
     return yield* mapInSteps(yield* sortInSteps([...image.clusterConfigs.keys()]), (name) =>
@@ -157,7 +169,10 @@ export class ConfigDescriber {
     return describe(name, value, { ...key, type }, { synonyms, readOnly: !key.isDynamic })
   }
 
-  /** The values of a broker setting: of the node, of all nodes, given at the start, and the default. */
+  /**
+   * Lists the values of a broker setting and its synonyms in order of precedence: this broker's
+   * dynamic value, the cluster's dynamic default, the static value, and the default.
+   */
   #synonyms(name: string, facts: BrokerFacts, image = this.#image()): ConfigSynonym[] {
     const { nodeConfigs, clusterConfigs } = image
     const names = brokerSynonyms(name)
@@ -179,7 +194,10 @@ export class ConfigDescriber {
     return first < 0 ? [] : found.slice(first)
   }
 
-  /** Given at the start, by its own name or by the topics' name for it. */
+  /**
+   * Returns the static value of a broker setting, which may have been given under its own name or
+   * under that of the corresponding topic config.
+   */
   #given(name: string): string | undefined {
     for (const [topicName, { synonyms }] of TOPIC_CONFIGS) {
       if (synonyms[0] !== name) continue
@@ -190,7 +208,9 @@ export class ConfigDescriber {
   }
 }
 
-/** A setting of Kafka that kafkats has no use for: its value, or Kafka's default. */
+/**
+ * Describes a setting of Kafka that kafkats does not use, with its stored value or Kafka's default.
+ */
 function describeUnused(
   name: string,
   { type, altered }: KafkaBrokerSetting,
@@ -210,7 +230,10 @@ function describeUnused(
   }
 }
 
-/** @param hasDefaults whether a setting that is not set has its default as a synonym */
+/**
+ * Describes each setting in `table`, for a resource on which the values `own` are set.
+ * @param hasDefaults whether a setting that is not set lists its default as a synonym
+ */
 function described(
   table: ReadonlyMap<string, ConfigKey>,
   own: ConfigValues,
@@ -245,7 +268,10 @@ function describe(
   }
 }
 
-/** A value in Kafka's normal form, without extra blanks. */
+/**
+ * Returns a value in Kafka's normal form, without extra whitespace. A value that does not parse is
+ * returned unchanged.
+ */
 function shownValue(name: string, key: ConfigKey, text: string): string {
   const parsed = parseConfigValue(name, { ...key, check: undefined }, text)
   return 'error' in parsed ? text : printConfigValue(parsed.value)

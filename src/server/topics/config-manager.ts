@@ -27,7 +27,7 @@ import { topicNameFault } from './names.ts'
 
 export type AlterableResource = ConfiguredResource
 
-/** By the settings' names; undefined takes one away. */
+/** New values by the names of the settings. Undefined removes a setting. */
 export type ConfigChanges = ReadonlyMap<string, string | undefined>
 
 export interface Alteration {
@@ -35,14 +35,16 @@ export interface Alteration {
   readonly changes: ConfigChanges
 }
 
-/** Longest value that a record of the metadata may have. */
+/** The maximum length of a value in a record of the metadata log. */
 const MAX_VALUE_LENGTH = 0x7fff
 const MIN_INSYNC_REPLICAS = 'min.insync.replicas'
 
 /**
- * Alters settings: checks them, makes them durable, and applies them to the open logs.
+ * Alters the settings of topics, brokers, groups and client metrics subscriptions: validates them,
+ * writes them to the metadata log, and applies them to the open logs.
  *
- * Kafka: controller/ConfigurationControlManager.java, core/server/DynamicBrokerConfig.scala, ConfigHandler.scala
+ * Kafka: controller/ConfigurationControlManager.java, core/server/DynamicBrokerConfig.scala,
+ * ConfigHandler.scala
  */
 export class ConfigManager {
   readonly #config: BrokerConfig
@@ -54,7 +56,7 @@ export class ConfigManager {
     readonly config: BrokerConfig
     readonly metadata: MetadataStore
     readonly logs: Pick<BrokerLogs, 'updateConfig'>
-    /** Those that the broker's settings apply to. */
+    /** The listeners that the broker's settings apply to. */
     readonly listeners: readonly NamedListener[]
   }) {
     this.#config = options.config
@@ -63,7 +65,9 @@ export class ConfigManager {
     this.#listeners = options.listeners
   }
 
-  /** The settings of a resource itself. */
+  /**
+   * Returns the settings that are set on a resource itself, without inherited values or defaults.
+   */
   own({ type, name }: AlterableResource): ConfigValues {
     const { image } = this.#metadata
     switch (type) {
@@ -78,7 +82,10 @@ export class ConfigManager {
     }
   }
 
-  /** Whether a resource may be altered so. */
+  /**
+   * Validates changes to a resource's settings. Returns the error, or `NO_ERROR` if they are
+   * allowed.
+   */
   check(resource: AlterableResource, changes: ConfigChanges): ApiError {
     const next = new Map(this.own(resource))
     for (const [name, value] of changes) {
@@ -98,9 +105,11 @@ export class ConfigManager {
   }
 
   /**
-   * Applies alterations: all of them at once, then one step for each topic that follows them.
-   * @param decide {@link check}s them, when no other change of the metadata can come between
-   * @returns the error if they could not be written; none of them counts then
+   * Writes alterations atomically, and then updates the logs of each affected topic in a step of
+   * its own.
+   * @param decide returns the alterations. It is called when no other change of the metadata can
+   * intervene, and must {@link check} them.
+   * @returns the error if they could not be written, in which case none takes effect
    */
   *alter(decide: () => readonly Alteration[]): Steps<ApiError> {
     let alterations: readonly Alteration[] = []
@@ -175,7 +184,10 @@ export class ConfigManager {
       : apiError('UNKNOWN_TOPIC_OR_PARTITION', `The topic '${name}' does not exist.`)
   }
 
-  /** With eligible leader replicas min.insync.replicas is set for the cluster only. */
+  /**
+   * Refuses a broker-level `min.insync.replicas`, and the removal of the cluster-level one, while
+   * eligible leader replicas (ELR) are enabled.
+   */
   #checkMinInsyncReplicas(node: string, changes: ConfigChanges): ApiError | undefined {
     if (!changes.has(MIN_INSYNC_REPLICAS)) return undefined
     if ((this.#metadata.image.features.get(ELR_FEATURE) ?? 0) < 1) return undefined

@@ -1,24 +1,33 @@
+/**
+ * Keeps the partition directories on disk consistent with the topics in the metadata, at the
+ * broker's start and when a partition is created.
+ */
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { StorageIoError } from '../../base/errors.ts'
 import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
 
-/** A partition directory that was set aside, because no topic claims it. */
+/**
+ * A partition directory that was renamed with the suffix `-stray`, because it belongs to no topic
+ * in the metadata.
+ */
 export interface StrayFolder {
-  /** What it was called. */
+  /** The directory's original name. */
   readonly name: string
-  /** What it is called now. */
+  /** The directory's name after the rename. */
   readonly aside: string
-  /** In its `partition.metadata`. */
+  /** The topic id in the directory's `partition.metadata`, or undefined if it has none. */
   readonly topicId: string | undefined
+  /** The reason why the directory belongs to no topic, for the user. */
   readonly why: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
 }
 
 /**
- * Makes the directories of a log directory those of its topics, and finishes what a crash interrupted between the metadata and the
- * directories: creates missing directories, writes missing topic ids, and renames directories that belong to no topic.
+ * Makes the partition directories match the topics in the metadata, which finishes whatever a crash
+ * interrupted between the two. It creates missing directories, writes missing topic ids, and
+ * renames the directories that belong to no topic.
  * @returns the renamed directories
  */
 export function reconcileFolders(
@@ -49,7 +58,7 @@ export function reconcileFolders(
     }
   }
   for (const topic of topics.values()) {
-    // The metadata log has its directory. Such a topic can only be deleted.
+    // The directory with this name belongs to the metadata log. Such a topic can only be deleted.
     if (topic.name === METADATA_TOPIC) continue
     for (const partition of topic.partitions.keys()) {
       const wanted = { topic: topic.name, partition }
@@ -60,8 +69,10 @@ export function reconcileFolders(
 }
 
 /**
- * Before a partition is made. A directory that was offline at the start has not been set aside then, whatever topic it belongs to.
- * @returns false if the partition has its own log already
+ * Prepares the creation of a partition by renaming, as stray, any directory of another topic that
+ * has its name. Such a directory remains if it was offline at the start, because it was not
+ * reconciled then.
+ * @returns false if the partition already has its own log, so that nothing is to be created
  */
 export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId: string): boolean {
   if (isMissing(logs, partition)) return true
@@ -76,7 +87,10 @@ export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition
   return !logs.logs.has(key) && !logs.offline.has(key)
 }
 
-/** A partition that the disk refuses must not keep the others from being served. */
+/**
+ * Runs `work`, and takes the partition offline if the disk fails, so that the other partitions can
+ * still be served.
+ */
 function orOffline(logs: BrokerLogs, partition: TopicPartition, work: () => void): void {
   try {
     work()

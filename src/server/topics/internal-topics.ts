@@ -1,5 +1,9 @@
 import type { BrokerConfig } from '../config/broker-config.ts'
 
+/**
+ * The names of the broker configs that give each internal topic its partition count and segment
+ * size, and the topic's `compression.type`.
+ */
 const SETTINGS = {
   __consumer_offsets: {
     partitions: 'offsets.topic.num.partitions',
@@ -16,7 +20,11 @@ const SETTINGS = {
 /** A topic of the group coordinator's or transaction coordinator's records. */
 export type InternalTopic = keyof typeof SETTINGS
 
-/** What such a topic is created with. Kafka: core/server/AutoTopicCreationManager.scala */
+/**
+ * Returns the partition count and the configs with which an internal topic is created.
+ *
+ * Kafka: core/server/AutoTopicCreationManager.scala
+ */
 export function internalTopic(
   name: InternalTopic,
   config: BrokerConfig,

@@ -1,6 +1,7 @@
 /**
- * Names of topics by what Kafka's metrics call them, which have `_` for `.`: two topics whose names differ only in that
- * would have the same metrics, so the second is refused. A lookup does not depend on the number of topics.
+ * An index of topic names by their names in Kafka's metrics, where `_` replaces `.`. Two topics
+ * whose names differ only in those characters would share their metrics, so the second is refused.
+ * The index makes that check independent of the number of topics.
  *
  * Kafka: common/internals/Topic.java, hasCollision
  */
@@ -25,7 +26,7 @@ export class MetricNames {
     if (names?.size === 0) this.#byMetricName.delete(key)
   }
 
-  /** Another topic with the same metric name. */
+  /** Returns another topic with the same metric name, or undefined if there is none. */
   collision(name: string): string | undefined {
     for (const other of this.#byMetricName.get(metricName(name)) ?? []) {
       if (other !== name) return other

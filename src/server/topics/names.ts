@@ -1,7 +1,7 @@
 const MAX_LENGTH = 249
 
 /**
- * Why a text is not a valid topic name, in Kafka's words; undefined if it is valid.
+ * Returns Kafka's message for an invalid topic name, or undefined if the name is valid.
  *
  * Kafka: common/internals/Topic.java, validate
  */
@@ -22,10 +22,16 @@ function reason(name: string): string | undefined {
   return undefined
 }
 
-/** Of a name that is too long for a topic. */
+/**
+ * The number of characters of an overlong name that a message quotes. Every valid topic name is
+ * shorter.
+ */
 const MAX_QUOTED = 300
 
-/** For a message that is repeated for each partition of a request: a name of 32 KB would make an answer of 800 MB. */
+/**
+ * Shortens a name for a message that is repeated for each partition of a request. A name of 32 KB
+ * would otherwise make a response of 800 MB.
+ */
 export function shortenedName(name: string): string {
   return name.length > MAX_QUOTED ? `${name.slice(0, MAX_QUOTED)}...` : name
 }

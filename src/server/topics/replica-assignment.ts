@@ -1,5 +1,6 @@
 /**
- * Why a partition cannot be on the wanted brokers, in Kafka's words; undefined if it can.
+ * Validates a manual assignment of a partition to the `wanted` brokers. Returns Kafka's message if
+ * it is invalid, and undefined otherwise.
  *
  * Kafka: controller/ReplicationControlManager.java, validateManualPartitionAssignment
  */

@@ -26,30 +26,42 @@ import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { TOPIC_CONFIGS } from '../../internal-topics/configs/topic-config-table.ts'
 
-/** New partitions that may wait for the disk before the next one is made. */
+/**
+ * The number of new partitions whose files may be waiting for their sync before the next partition
+ * is created.
+ */
 const UNSYNCED_AT_ONCE = 64
 
 /**
- * When a change is durable: `at once`; or through other threads, for which the steps wait (`awaited`). With `later`, for the coordinators, the
- * steps wait for the metadata before other changes, and the first record of a partition waits for its files.
+ * How a change of a topic is made durable.
+ * - `at once`: the change is synced in the calling thread.
+ * - `awaited`: other threads sync it, and the steps wait for them.
+ * - `later`: the steps wait only for the metadata, whose change goes ahead of other queued ones.
+ *   The first append to a partition waits for its files. The coordinators' topics are created in
+ *   this way.
  */
 type Durability = 'at once' | 'awaited' | 'later'
 
-/** How partitions are added to a topic. */
+/** The options for adding partitions to a topic. */
 export interface Growth {
   /** The replicas of each new partition, if the request names them. A single node has no choice. */
   readonly assignments?: readonly (readonly number[])[] | undefined
 }
 
-/** Controllers, which create topics some time after they were asked to. */
+/** The controllers of a cluster, which create topics asynchronously when they are asked to. */
 export interface TopicControllers {
-  /** @param client in whose name they are asked; undefined for what the broker itself needs */
+  /**
+   * Asks the controllers to create topics.
+   * @param client the request on whose behalf they are asked, or undefined for a topic that the
+   * broker itself needs
+   */
   create(names: readonly string[], client?: RequestContext): void
 }
 
 /**
- * Creates and deletes topics: first in the metadata, then on disk, so that the next start can finish what a crash
- * interrupted.
+ * Creates and deletes topics, first in the metadata and then on disk, so that the next start can
+ * finish whatever a crash interrupted. Long work runs as `Steps` (base/concurrency/steps.ts),
+ * between which other requests may change the same topic.
  *
  * Kafka: controller/ReplicationControlManager.java, core/server/ReplicaManager.scala (applyDelta)
  */
@@ -59,15 +71,15 @@ export class TopicManager {
   readonly #replicas: ReplicaManager
   readonly #config: BrokerConfig
   readonly #names: MetricNames
-  /** Of a cluster; undefined for a broker that decides itself. */
+  /** The cluster's controllers, or undefined for a broker that owns its metadata. */
   readonly controllers: TopicControllers | undefined
-  /** What is left to do for deleted topics, by name. */
+  /** The remaining steps of each deletion that is in progress, by topic name. */
   readonly #deletions = new Map<string, Generator<void, void, void>>()
-  /** Held while a topic of the coordinators is made. */
+  /** A lock for each internal topic, which is held while the topic is being created. */
   readonly #creations = new Map<InternalTopic, Semaphore>()
-  /** Ids of topics with partitions whose directories could not be made. */
+  /** The ids of the topics that have partitions whose directories could not be created. */
   readonly #lackingLogs = new Set<string>()
-  /** Called for each deleted topic; does its work in steps. */
+  /** A hook that is called for each deleted topic, and returns the steps of its cleanup. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
 
   constructor(options: {
@@ -85,7 +97,10 @@ export class TopicManager {
     this.#names = new MetricNames(options.metadata.image.topics.keys())
   }
 
-  /** The caller has checked that the name is valid and free. Returns when the directories exist. */
+  /**
+   * Creates a topic synchronously, and returns when its directories exist. The caller must have
+   * checked that the name is valid and unused.
+   */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
     const topic = runToCompletion(
       this.createInSteps(newTopic(name, partitionCount, configs), 'at once'),
@@ -95,9 +110,9 @@ export class TopicManager {
   }
 
   /**
-   * {@link create} with a step for each partition. Until a partition is there, requests for it get an error after which clients
-   * try again.
-   * @returns undefined if another topic has got the name
+   * Creates a topic, with a step for each partition. Until a partition exists, requests for it get
+   * an error that clients retry.
+   * @returns undefined if another topic has taken the name
    */
   *createInSteps(
     change: NewTopic,
@@ -111,7 +126,8 @@ export class TopicManager {
     do {
       if (isTaken()) return undefined
       yield* this.#finishDeletion(name)
-      // After a crash a start would compare the new topic with the checkpoints of a deleted one.
+      // A deleted topic with this name must be gone from the checkpoint files first. After a crash,
+      // the next start would otherwise compare the new topic with its checkpoints.
       if (durability === 'awaited') yield* this.#prepareCreation({ topic: name, partition: 0 })
     } while (!(yield* this.#change(change, isFree, durability)))
     const topic = this.#metadata.image.topics.get(name)
@@ -126,7 +142,11 @@ export class TopicManager {
     return topic
   }
 
-  /** @returns false if the change is not wanted any more when it is its turn */
+  /**
+   * Writes a change to the metadata.
+   * @returns false if `isWanted` is false when the change's turn comes, in which case nothing is
+   * written
+   */
   *#change(
     change: MetadataChange,
     isWanted: () => boolean,
@@ -142,7 +162,10 @@ export class TopicManager {
     return true
   }
 
-  /** Ends early if the topic is deleted meanwhile. */
+  /**
+   * Creates the logs of the partitions from `from` up to but excluding `to`. It ends early if the
+   * topic is deleted meanwhile.
+   */
   *#makeLogs(topic: TopicImage, from: number, to: number, durability: Durability): Steps<void> {
     const logs = this.#logs
     const unsynced: Log[] = []
@@ -178,19 +201,23 @@ export class TopicManager {
     return this.#metadata.image.topicsById.has(topicId)
   }
 
-  /** An existing topic whose name differs only in `.` and `_`: both would have the same name in Kafka's metrics. */
+  /**
+   * Returns an existing topic whose name differs only in `.` and `_`, or undefined if there is
+   * none. Both would have the same name in Kafka's metrics.
+   */
   collision(name: string): string | undefined {
     return this.#names.collision(name)
   }
 
-  /** Creates a topic with the broker's defaults, as auto-creation does: {@link createInSteps}. */
+  /** Creates a topic with the broker's defaults, for auto-creation. See {@link createInSteps}. */
   createByDefault(name: string): Steps<TopicImage | undefined> {
     return this.createInSteps(newTopic(name, this.#config.number('num.partitions')))
   }
 
   /**
-   * Creates a topic of a coordinator's records if it is missing, a partition at a time; all who need it meanwhile wait for its end. In a
-   * cluster it is there some time later.
+   * Creates a coordinator's internal topic if it is missing, a partition at a time. Other callers
+   * that need it meanwhile wait until it is complete. In a cluster this only asks the controllers,
+   * and the topic appears later.
    */
   *internal(name: InternalTopic): Steps<void> {
     const lock = this.#creations.get(name) ?? new Semaphore()
@@ -199,7 +226,11 @@ export class TopicManager {
       yield* lock.hold(this.#createInternal(name))
   }
 
-  /** {@link internal}. @returns why the topic could not be created, as on a full disk */
+  /**
+   * Does the same as {@link ensureInternal}, but returns a failure instead of throwing it.
+   * @returns the reason why the topic could not be created, such as a full disk, or undefined on
+   * success
+   */
   *internalOrFailure(name: InternalTopic): Steps<KafkatsError | undefined> {
     try {
       yield* this.internal(name)
@@ -216,25 +247,29 @@ export class TopicManager {
     yield* this.createInSteps(newTopic(name, partitionCount, configs), 'later')
   }
 
-  /** Half a topic would be worse than none. */
+  /** Deletes a topic whose creation has failed, because half a topic would be worse than none. */
   *#takeBack(topic: TopicImage, durability: Durability): Steps<void> {
     try {
       yield* this.deleteInSteps(topic, durability)
     } catch {
-      // The caller reports why the topic could not be created; if it stays, it gets its logs later.
+      // The caller reports why the creation failed. If the topic stays, it gets its missing logs
+      // later.
     }
   }
 
   /**
-   * The topic is deleted with its metadata, which comes first; a directory that cannot be renamed is an error, and stray at the
-   * next start. So is one whose new name a power loss takes: `syncRoot` of the logs makes the names durable.
-   * @returns false if it was deleted by somebody else
+   * Deletes a topic. It is deleted once that is in the metadata, which is written first. A
+   * directory that then cannot be renamed causes an error, and becomes stray at the next start. So
+   * does a directory whose rename is undone by a power loss; `BrokerLogs.syncRoot` makes the
+   * renames durable.
+   * @returns false if another request has deleted the topic first
    */
   *deleteInSteps(topic: TopicImage, durability: Durability = 'awaited'): Steps<boolean> {
     try {
       return yield* this.#delete(topic, durability)
     } catch (error) {
-      // It stays, perhaps without the logs that have made space, or that its creation has failed at.
+      // The topic stays, but may lack logs: those that were deleted to free space, or those that
+      // its creation failed to make.
       if (this.#exists(topic)) this.#lackingLogs.add(topic.topicId)
       throw error
     }
@@ -242,7 +277,7 @@ export class TopicManager {
 
   *#delete(topic: TopicImage, durability: Durability): Steps<boolean> {
     const change = { kind: 'delete-topic', topicId: topic.topicId } as const
-    // It may get partitions while it waits for its turn.
+    // Look the topic up again, because it may gain partitions while the deletion is queued.
     const isThere = (): boolean => {
       topic = this.#metadata.image.topicsById.get(topic.topicId) ?? topic
       return this.#exists(topic)
@@ -255,7 +290,9 @@ export class TopicManager {
       } catch (error) {
         const { length } = topic.partitions
         if (!isOutOfSpace(error) || emptied === length) throw error
-        // What the client wants to be rid of makes the space for the record that says so. Not all first: producers would take it meanwhile.
+        // The disk is full, so delete some of the topic's logs to make room for the record of its
+        // deletion. Deleting all of them first would take long enough for producers to use up the
+        // space.
         const from = emptied
         emptied = Math.min(length, 2 * emptied + 1)
         yield* this.#deleteLogs(
@@ -274,24 +311,32 @@ export class TopicManager {
     return true
   }
 
-  /** Does what another request has left to do for a deleted topic, before a new one gets its name. */
+  /**
+   * Runs the remaining steps of another request's deletion of this name, before a new topic takes
+   * the name.
+   */
   *#finishDeletion(name: string): Generator<void, void, void> {
     yield* this.#deletions.get(name) ?? []
   }
 
-  /** Ends when the topics that are deleted by now have lost their directories durably. */
+  /**
+   * Finishes the deletions that are in progress, and waits until the renames of their directories
+   * are durable.
+   */
   *finishDeletions(): Steps<void> {
     for (const name of [...this.#deletions.keys()]) yield* this.#finishDeletion(name)
     yield* awaitInSteps(this.#logs.syncRoot())
   }
 
-  /** A clean stop leaves no half of a topic. */
+  /**
+   * Finishes the deletions that are in progress, so that a clean stop leaves no half-deleted topic.
+   */
   close(): void {
     for (const rest of this.#deletions.values()) {
       try {
         runToCompletion(rest)
       } catch {
-        // The next start sets aside what could not be.
+        // The next start renames any remaining directories as stray.
       }
     }
   }
@@ -308,20 +353,25 @@ export class TopicManager {
     }
   }
 
-  /** Removes the directories of deleted partitions before their time, once their new names are durable. */
+  /**
+   * Removes the directories of deleted partitions without the usual delay, once their renames are
+   * durable.
+   */
   *#freeSpace(durability: Durability): Steps<void> {
     if (durability !== 'at once') yield* awaitInSteps(this.#logs.syncRoot())
     try {
       yield* this.#logs.removeAllDeletedInSteps()
     } catch (error) {
-      // The background tries that directory again, and reports it.
+      // The background cleanup retries that directory, and reports the failure.
       if (!(error instanceof StorageIoError)) throw error
     }
   }
 
   /**
-   * With a step for each, which may have thousands of segments. Throws the first failure when all had their turn.
-   * @param isWanted false once the name may belong to another topic
+   * Deletes the logs of the partitions from `from` up to but excluding `to`. Each gets a step of
+   * its own, because it may have thousands of segments. The first failure is thrown after all have
+   * been tried.
+   * @param isWanted returns false once the name may belong to another topic, which stops the work
    */
   *#deleteLogs(
     { name: topic }: TopicImage,
@@ -360,19 +410,24 @@ export class TopicManager {
     return true
   }
 
-  /** Whether a partition has no log only because its topic is being made, grown or deleted. */
+  /**
+   * Whether a partition has no log only because its topic is being created, expanded or deleted.
+   */
   isChanging(topic: string, partition: number): boolean {
     const topicId = this.#metadata.image.topics.get(topic)?.topicId ?? ''
     return isMissing(this.#logs, { topic, partition }) && !this.#lackingLogs.has(topicId)
   }
 
-  /** Makes the logs of partitions that a failing disk has left without directories, as far as it takes them now. */
+  /**
+   * Retries creating the logs of partitions that a disk failure has left without directories. Those
+   * that still fail are kept for the next call.
+   */
   *makeLackingLogs(): Steps<void> {
     for (const topicId of this.#lackingLogs) {
       const topic = this.#metadata.image.topicsById.get(topicId)
       try {
         if (topic !== undefined) yield* this.#makeMissing(topic)
-        // Another deletion may have taken some meanwhile.
+        // Check again, because another failed deletion may have removed logs meanwhile.
         if (topic === undefined || !this.#lacksLogs(topic)) this.#lackingLogs.delete(topicId)
       } catch (error) {
         if (!(error instanceof StorageIoError)) throw error
@@ -391,13 +446,13 @@ export class TopicManager {
     }
   }
 
-  /** {@link reconcileFolders} */
+  /** Makes the partition directories match the metadata. See {@link reconcilePartitionDirs}. */
   reconcile(): readonly StrayFolder[] {
     return reconcileFolders(this.#metadata.image.topics, this.#logs)
   }
 }
 
-/** The change that creates a topic with a new id. */
+/** Returns the metadata change that creates a topic with a new id. */
 export function newTopic(
   name: string,
   partitionCount: number,
@@ -407,8 +462,9 @@ export function newTopic(
 }
 
 /**
- * Settings of a topic's log: the topic's own before the broker's defaults. Names of other releases are left out, and so is `preallocate`: it
- * reserves no space, and a start after a crash would read all its zeros.
+ * Returns the configs with which a topic's logs are opened: the topic's own values over the
+ * broker's defaults. Config names of other Kafka releases are left out. `preallocate` is always
+ * off, because it reserves no space, and a start after a crash would read all its zeros.
  */
 export function topicProperties(
   config: BrokerConfig,
@@ -422,9 +478,10 @@ export function topicProperties(
     ...Object.fromEntries(known),
     preallocate: 'false',
   } as Record<string, string>
-  // Coordinators append on the event loop.
+  // Coordinators append on the event loop, so their batches must not need recompression.
   if (isInternalTopic(topic)) all['compression.type'] = 'producer'
-  // Each may come from another level. As in Kafka, records stay for the minimum.
+  // The two lags may come from different levels of config, and so contradict each other. As in
+  // Kafka, the minimum wins.
   const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max } = all
   if (Number(min) >= Number(max)) all['max.compaction.lag.ms'] = min
   return all

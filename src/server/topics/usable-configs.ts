@@ -1,3 +1,8 @@
+/**
+ * Filters the configs in a Kafka cluster's metadata down to those that this broker can apply. The
+ * controllers may have stored invalid values, which are ignored and reported instead of stopping
+ * the broker.
+ */
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { InvalidConfigError } from '../../base/errors.ts'
@@ -10,7 +15,10 @@ import { topicProperties } from './topic-manager.ts'
 
 type Report = (error: InvalidConfigError) => void
 
-/** For a topic's values that cannot be read: the broker's default might remove records that were to stay. */
+/**
+ * The values that replace a topic's unreadable cleanup and retention configs. They keep all
+ * records, whereas the broker's defaults might remove records that were meant to stay.
+ */
 const KEEPING: ConfigValues = new Map([
   ['cleanup.policy', ''],
   ['retention.bytes', '-1'],
@@ -18,7 +26,8 @@ const KEEPING: ConfigValues = new Map([
 ])
 
 /**
- * The settings in a cluster's metadata that this broker takes. Controllers store any name and value for brokers.
+ * Selects the dynamic broker configs in a cluster's metadata that this broker accepts. Controllers
+ * store any name and value for brokers.
  *
  * Kafka: core/server/DynamicBrokerConfig.scala, fromPersistentProps
  */
@@ -26,12 +35,18 @@ export class UsableBrokerConfigs {
   readonly #onIgnored: Report
   #reported: ReadonlySet<string> = new Set()
 
-  /** @param onIgnored called once for a fault, as long as that stays */
+  /**
+   * @param onIgnored is called once for each ignored config, and not again while the same fault
+   * persists
+   */
   constructor(onIgnored: Report) {
     this.#onIgnored = onIgnored
   }
 
-  /** The node's own before those of all brokers. */
+  /**
+   * Returns the usable configs. This broker's own values take precedence over the defaults of all
+   * brokers.
+   */
   *of({ clusterConfigs, nodeConfigs, nodeId, features }: MetadataImage): Steps<ConfigValues> {
     const usable = new Map<string, string>()
     const faults = new Set<string>()
@@ -58,7 +73,10 @@ export class UsableBrokerConfigs {
   }
 }
 
-/** {@link topicProperties} without those of the topic's own that no log takes. */
+/**
+ * Returns {@link topicProperties} without those of the topic's own values with which no log could
+ * be opened.
+ */
 export function usableTopicProperties(
   config: BrokerConfig,
   own: ConfigValues | undefined,

@@ -10,37 +10,51 @@ import { LANES } from '../scheduling/lanes.ts'
 const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
 
-/** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
+/**
+ * The results of a marker's write after which its partition needs no retry.
+ *
+ * Kafka: TransactionMarkerRequestCompletionHandler.scala
+ */
 const DONE: ReadonlySet<ErrorName> = new Set([
   'NONE',
   'UNSUPPORTED_FOR_MESSAGE_FORMAT',
   // The partition is not in the metadata any more.
   'UNKNOWN_TOPIC_OR_PARTITION',
 ])
-/** The log knows a newer producer or coordinator: this one has nothing more to say about the transaction. */
+/**
+ * The errors which mean that a log has seen a newer producer or coordinator epoch. This coordinator
+ * then stops working on the transaction.
+ */
 const FENCED: ReadonlySet<ErrorName> = new Set([
   'INVALID_PRODUCER_EPOCH',
   'TRANSACTION_COORDINATOR_FENCED',
 ])
 
-/** Markers wait until it is released. Releasing it again does nothing. */
+/**
+ * A hold that a test puts on transaction markers. No marker is written until it is released, and
+ * releasing it again does nothing.
+ */
 export interface MarkerHold {
   release(): void
   [Symbol.dispose](): void
 }
 
+/** A prepared transaction whose markers are being written. */
 interface Job {
   readonly transaction: Transaction
   readonly coordinatorEpoch: number
-  /** Partitions without their marker; undefined while they are listed. */
+  /**
+   * The partitions that still lack their marker. It is undefined until the transaction's partitions
+   * have been listed.
+   */
   left: Places | undefined
   retryMs: number
   readonly timer: RestartableTimer
 }
 
 /**
- * Completes prepared transactions: a marker to every partition, then the record that says so. What cannot be written is
- * tried again until it can.
+ * Completes prepared transactions: writes a marker to every partition, and then the CompleteCommit
+ * or CompleteAbort record. A write that fails is retried with a growing delay until it succeeds.
  *
  * Kafka: coordinator/transaction/TransactionMarkerChannelManager.scala
  */
@@ -55,9 +69,12 @@ export class TransactionCompletion {
   constructor(options: {
     readonly write: WriteMarkers
     readonly clock: Clock
-    /** All markers are written. An error makes it be called again later. */
+    /**
+     * Called when all markers are written, to write the Complete record. If it returns an error, it
+     * is called again later.
+     */
     readonly onMarked: (transaction: Transaction) => ErrorName | undefined
-    /** Called with what keeps a transaction from being completed. */
+    /** Called with the error that keeps a transaction from being completed. */
     readonly onFailure: (error: unknown) => void
   }) {
     this.#write = options.write
@@ -66,7 +83,10 @@ export class TransactionCompletion {
     this.#onFailure = options.onFailure
   }
 
-  /** Writes the markers of a transaction whose Prepare record is in the log, at once if they can be written. */
+  /**
+   * Starts writing the markers of a transaction whose Prepare record is in the log. They are
+   * written before this returns if nothing has to wait.
+   */
   begin(transaction: Transaction, coordinatorEpoch: number): void {
     const job: Job = {
       transaction,
@@ -110,11 +130,12 @@ export class TransactionCompletion {
   #written(job: Job, asked: Places, answers: readonly ErrorName[]): void {
     const { transaction } = job
     const { transactionalId } = transaction
-    // Another broker may coordinate by now.
+    // The job may have been dropped meanwhile, because another broker has become the coordinator.
     if (this.#jobs.get(transactionalId) !== job) return
     const errors = new Set([...new Set(answers)].filter((error) => !DONE.has(error)))
     const failed = asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR'))
-    // Only the release of a hold begins an attempt beside another.
+    // The release of a hold can start a second attempt while one is running. A partition then
+    // remains only if both have failed for it.
     job.left = job.left === asked ? failed : failed.filter((place) => job.left?.includes(place))
     if ([...errors].some((error) => FENCED.has(error))) {
       this.#onFailure(stuck(transaction, errors, 'is not retried until the broker restarts'))
@@ -135,7 +156,9 @@ export class TransactionCompletion {
     job.retryMs = Math.min(job.retryMs * 2, LONGEST_RETRY_MS)
   }
 
-  /** For tests: markers wait until the hold is released. */
+  /**
+   * Keeps all markers from being written until the returned hold is released. Only tests use this.
+   */
   hold(): MarkerHold {
     const release = (): void => {
       if (!this.#holds.delete(hold) || this.#holds.size > 0) return
@@ -150,7 +173,10 @@ export class TransactionCompletion {
     for (const hold of this.#holds) hold.release()
   }
 
-  /** Whether markers that are not held are on their way to a topic. */
+  /**
+   * Whether any transaction may still have to write a marker to the topic. It is false while
+   * markers are held.
+   */
   isWritingTo(topic: string): boolean {
     if (this.#holds.size > 0) return false
     return [...this.#jobs.values()].some(
@@ -158,13 +184,13 @@ export class TransactionCompletion {
     )
   }
 
-  /** Another coordinator completes the transaction. */
+  /** Abandons a transaction, which another coordinator will complete. */
   drop(transactionalId: string): void {
     this.#jobs.get(transactionalId)?.timer.stop()
     this.#jobs.delete(transactionalId)
   }
 
-  /** Nothing is tried again. */
+  /** Abandons all transactions, and stops their retries. */
   close(): void {
     for (const { timer } of this.#jobs.values()) timer.stop()
     this.#jobs.clear()

@@ -46,19 +46,34 @@ import {
   type Transaction,
 } from './transaction.ts'
 
-/** A bound of ours, for the ids and the partitions of their transactions together. */
+/**
+ * The default limit for the memory of all transactional ids and the partitions of their
+ * transactions. Kafka has no such limit.
+ */
 const MAX_TRANSACTION_BYTES = 67_108_864
-/** Of one transaction: each of its records lists all, and is written in one step. */
+/**
+ * The maximum number of topics in one transaction. Each of its records lists all its topics and
+ * partitions, and is written without a pause.
+ */
 const MAX_TOPICS = 12_500
 const MAX_PARTITIONS = 100_000
-/** Above these its record takes a good part of a turn. */
+/**
+ * The number of topics, or of partitions in the next constant, above which a transaction counts as
+ * large: writing its record takes a good part of a time slice.
+ */
 const FEW_TOPICS = 100
 const FEW_PARTITIONS = 1000
-/** The record that ends a transaction is so much longer than the one before at most: the next producer id and the client's version. */
+/**
+ * The most bytes by which a Prepare record exceeds the Ongoing record before it, for the next
+ * producer id and the client's transaction version.
+ */
 const PREPARE_BYTES = 32
-/** Ids that are looked at in one step. */
+/** The number of transactional ids that a periodic check examines between two pauses. */
 const IDS_AT_ONCE = 1000
-/** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
+/**
+ * The number of writes after which the abort of timed-out transactions pauses to serve clients.
+ * Many may time out together, and each needs a write for itself and one for each partition.
+ */
 const ABORT_WRITES_AT_ONCE = 100
 const TRANSACTION_VERSION_FEATURE = 'transaction.version'
 
@@ -68,23 +83,29 @@ export interface TransactionCoordinatorOptions {
   readonly image: () => MetadataImage
   readonly producerIds: Pick<ProducerIdManager, 'next'>
   readonly groups: Pick<GroupCoordinator, 'transactionEnded'>
-  /** Nothing may be written: ids can be described and listed. */
+  /** Whether the broker is read-only. Transactional ids can then only be described and listed. */
   readonly readOnly: boolean
-  /** How markers get into the partitions of a transaction; all of them are here unless it is given. */
+  /**
+   * Writes a transaction's markers to its partitions. By default they are appended locally, which
+   * assumes that this broker leads all of them.
+   */
   readonly writeMarkers?: WriteMarkers | undefined
   readonly clock?: Clock | undefined
   readonly maxTransactionBytes?: number | undefined
-  /** Called with what went wrong while no client waited for an answer. */
+  /** Called with failures of work that no client waits for. */
   readonly onFailure?: ((error: unknown) => void) | undefined
 }
 
-/** The answer to a producer: its id and epoch from now on, or the error. */
+/** The answer to a producer: the id and epoch that it must use next, or the error. */
 export type ProducerAnswer = ProducerIdAndEpoch | Refused
 
 /**
- * The coordinator of transactions, for the transactional ids whose partition is led here. An operation decides, writes one
- * record, and takes the new state over, without a pause between. On a single node markers follow in the same turn: a client
- * meets a transaction that is being completed only after a marker could not be written.
+ * The transaction coordinator for the transactional ids whose partition of `__transaction_state`
+ * this broker leads. An operation decides the next state (server/transactions/transitions.ts),
+ * writes one record and updates the table, all without a pause.
+ *
+ * On a single node the markers normally follow in the same turn of the event loop. A client then
+ * finds its transaction still being completed only if a marker could not be written at once.
  *
  * Kafka: coordinator/transaction/TransactionCoordinator.scala
  */
@@ -103,7 +124,10 @@ export class TransactionCoordinator {
   readonly #loader: RestartableTimer
   readonly #timeouts: RestartableTimer
   readonly #expiry: RestartableTimer
-  /** What loaded transactions have taken since the last pause, of all partitions: one request may load many. */
+  /**
+   * The time that has been spent on resuming loaded transactions since the last pause. It is shared
+   * by all partitions, because one request may load many.
+   */
   #resumingMs = 0
 
   constructor(options: TransactionCoordinatorOptions) {
@@ -138,7 +162,10 @@ export class TransactionCoordinator {
     this.#expiry = new RestartableTimer(clock)
   }
 
-  /** Begins to read what the log has, to abort what has timed out, and to forget ids that nobody uses. */
+  /**
+   * Starts loading `__transaction_state` in the background, and schedules the abort of timed-out
+   * transactions and the expiry of unused ids.
+   */
   start(): void {
     this.#loadRest()
     if (this.#readOnly) return
@@ -161,18 +188,24 @@ export class TransactionCoordinator {
     if (!this.#table.isClosed) this.#loader.repeat(() => this.#table.loadNext())
   }
 
-  /** A partition of `__transaction_state` has another leader, or leader epoch: its ids are read anew by the broker that leads it. */
+  /**
+   * Unloads a partition of `__transaction_state` whose leader or leader epoch has changed. The
+   * broker that leads it loads its ids again.
+   */
   leaderChanged(partition: number): void {
     for (const id of this.#table.unload(partition)) this.#completion.drop(id)
     this.#loadRest()
   }
 
-  /** Where the records of an id belong: a partition of `__transaction_state`. @returns undefined if the topic does not exist */
+  /**
+   * Returns the partition of `__transaction_state` that holds an id's records, or undefined if the
+   * topic does not exist.
+   */
   partitionFor(transactionalId: string): number | undefined {
     return this.#table.log.partitionFor(transactionalId)
   }
 
-  /** Nothing is served any more, and nothing written. */
+  /** Stops serving requests and writing records. */
   close(): void {
     this.#table.close()
     this.#completion.close()
@@ -180,12 +213,18 @@ export class TransactionCoordinator {
     for (const timer of [this.#loader, this.#timeouts, this.#expiry]) timer.stop()
   }
 
-  /** Level of `transaction.version`: 0 keeps records of version 0, 2 raises epochs as KIP-890 does. */
+  /**
+   * The feature level of `transaction.version`. At 0 the records have version 0, and at 2 epochs
+   * are bumped as in KIP-890.
+   */
   get level(): number {
     return this.#image().features.get(TRANSACTION_VERSION_FEATURE) ?? 0
   }
 
-  /** A producer with a transactional id begins. */
+  /**
+   * Handles InitProducerId for a transactional id. If the id has an open transaction, that is
+   * aborted, and the producer gets CONCURRENT_TRANSACTIONS and retries.
+   */
   initProducerId(request: {
     readonly transactionalId: string
     readonly timeoutMs: number
@@ -213,7 +252,10 @@ export class TransactionCoordinator {
     return error === undefined ? producerAfter(decision.next) : { error }
   }
 
-  /** Adds partitions to the producer's transaction. @returns `NONE` once they are part of it */
+  /**
+   * Adds partitions to the producer's transaction.
+   * @returns `NONE` once they are part of it, and otherwise the error
+   */
   addPartitions(
     transactionalId: string,
     request: ProducerIdAndEpoch & {
@@ -234,7 +276,10 @@ export class TransactionCoordinator {
     return isTooWide ? 'POLICY_VIOLATION' : (this.#move(partition, decision.next) ?? 'NONE')
   }
 
-  /** Asks without a change. @returns an error for the whole, else whether a partition is part of the transaction */
+  /**
+   * Checks which partitions are part of the producer's transaction, without changing it.
+   * @returns an error for the whole request, or a function that tests one partition
+   */
   verifyPartitions(
     transactionalId: string,
     producer: ProducerIdAndEpoch,
@@ -245,7 +290,10 @@ export class TransactionCoordinator {
     return verifyPartitions(this.#table.get(partition, transactionalId), producer)
   }
 
-  /** Commits or aborts. @returns what the producer is to use from now on */
+  /**
+   * Commits or aborts a transaction.
+   * @returns the id and epoch that the producer must use next, or the error
+   */
   endTransaction(
     transactionalId: string,
     request: ProducerIdAndEpoch & {
@@ -264,17 +312,23 @@ export class TransactionCoordinator {
     return this.#prepare(partition, decision.next) ?? producerAfter(decision.next)
   }
 
-  /** KIP-890 needs records of version 1. */
+  /**
+   * Whether the cluster can serve a client of this transaction version. A KIP-890 client needs
+   * records of version 1.
+   */
   #supports(clientVersion: ClientTransactionVersion): boolean {
     return clientVersion === 0 || this.level >= 1
   }
 
-  /** Aborts every open transaction whose time is over; it happens by itself too. */
+  /**
+   * Aborts every open transaction that has exceeded its timeout. A timer also calls this
+   * periodically.
+   */
   abortTimedOut(): void {
     this.#inBackground(this.#abortEach(this.#now))
   }
 
-  /** The first step at once, each other one in a later turn. */
+  /** Runs the first step at once, and each further one in a later turn of the event loop. */
   #inBackground(steps: Generator<void, void, void>): void {
     if (this.#table.isClosed || steps.next().done === true) return
     this.#clock.after(0, () => this.#inBackground(steps))
@@ -285,7 +339,7 @@ export class TransactionCoordinator {
     let writes = 0
     let endMs = this.#clock.now() + TIME_SLICE_MS
     for (const [partition, transaction] of this.#table.loaded()) {
-      // A write may have waited for the disk.
+      // The elapsed time counts too, because a write may have waited for the disk.
       const isLong = writes >= ABORT_WRITES_AT_ONCE || (writes > 0 && this.#clock.now() > endMs)
       if (++looked % IDS_AT_ONCE === 0 || isLong) {
         writes = 0
@@ -305,12 +359,18 @@ export class TransactionCoordinator {
     }
   }
 
-  /** In a pause it may have moved on, or got another coordinator. */
+  /**
+   * Whether `transaction` is still the state of its id. During a pause the id may have changed
+   * state, or moved to another coordinator.
+   */
   #isCurrent(partition: number, transaction: Transaction): boolean {
     return this.#table.get(partition, transaction.transactionalId) === transaction
   }
 
-  /** Forgets ids that nobody has used for `transactional.id.expiration.ms`; it happens by itself too. */
+  /**
+   * Deletes the ids that have not been used for `transactional.id.expiration.ms`. A timer also
+   * calls this periodically.
+   */
   removeExpired(): void {
     this.#inBackground(this.#removeEach(this.#now))
   }
@@ -342,10 +402,14 @@ export class TransactionCoordinator {
     )
   }
 
-  /** @returns undefined for an id that is not known */
+  /**
+   * Returns the state of a transactional id, the error for the client, or undefined if the id is
+   * unknown.
+   */
   describe(transactionalId: string): Transaction | ErrorName | undefined {
     if (transactionalId === '') return 'INVALID_REQUEST'
-    // A mount without the topic has no ids, and no other coordinator has them.
+    // A read-only broker may lack the topic. It then has no ids, and neither has any other
+    // coordinator.
     if (this.#table.log.partitionCount === 0) return undefined
     const partition = this.#table.place(transactionalId)
     return typeof partition === 'string' ? partition : this.#table.get(partition, transactionalId)
@@ -357,14 +421,18 @@ export class TransactionCoordinator {
     return yield* listTransactions(this.#table.loaded(), filter, this.#now, this.#patterns)
   }
 
-  /** Whether it takes long to add a partition to its transaction. */
+  /** Whether the id's transaction is so large that adding a partition to it takes long. */
   isLarge(transactionalId: string): boolean {
     const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
     if (known === undefined) return false
     return known.partitions.size > FEW_TOPICS || partitionCount(known.partitions) > FEW_PARTITIONS
   }
 
-  /** Resolves when an open transaction can be completed in the step that ends it; undefined if there is nothing to wait for. */
+  /**
+   * Readies the logs of an id's open transaction, so that its markers can be written without
+   * waiting when it ends. Returns a promise to wait for, or undefined if there is nothing to wait
+   * for.
+   */
   prepareMarkers(transactionalId: string): Promise<unknown> | undefined {
     const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
     return known?.state === 'Ongoing'
@@ -372,14 +440,20 @@ export class TransactionCoordinator {
       : undefined
   }
 
-  /** A marker that a client asks for, whatever the coordinator knows of the transaction. */
+  /**
+   * Writes a marker that a WriteTxnMarkers request asks for, regardless of the coordinator's state
+   * of the transaction.
+   */
   writeMarker(topic: string, partition: number, marker: Marker): Written {
     return this.#table.isClosed
       ? 'NOT_LEADER_OR_FOLLOWER'
       : this.#markers.write(topic, partition, marker)
   }
 
-  /** For tests: prepared transactions stay prepared until the hold is released. */
+  /**
+   * Keeps prepared transactions from being completed until the returned hold is released. Only
+   * tests use this.
+   */
   holdMarkers(): MarkerHold {
     return this.#completion.hold()
   }
@@ -394,7 +468,10 @@ export class TransactionCoordinator {
     return this.#completion.isWritingTo(topic)
   }
 
-  /** For tests: aborts an open transaction now. @returns false if the id has none, or it could not be written */
+  /**
+   * Aborts an id's open transaction at once, as if it had timed out. Only tests use this.
+   * @returns false if the id has no open transaction, or if the abort could not be written
+   */
   timeOut(transactionalId: string): boolean {
     const partition = this.#table.place(transactionalId)
     if (typeof partition === 'string' || this.#readOnly) return false
@@ -410,7 +487,10 @@ export class TransactionCoordinator {
     return { now: this.#now, nextProducerId: () => this.#producerIds.next() }
   }
 
-  /** Without a block of producer ids clients ask again, as in Kafka. */
+  /**
+   * Runs a decision that may need a new producer id. If no block of ids can be reserved, the client
+   * is told to retry, as in Kafka.
+   */
   #deciding<D>(decide: () => D): D | Refused {
     try {
       return decide()
@@ -433,7 +513,10 @@ export class TransactionCoordinator {
     return undefined
   }
 
-  /** Writes the next state; only then it counts. */
+  /**
+   * Writes the record of an id's next state, and updates the table only if that succeeds.
+   * @returns the error for the client, or undefined on success
+   */
   #move(partition: number, next: Transaction): ErrorName | undefined {
     const before = this.#table.get(partition, next.transactionalId)
     const addedBytes = sizeOfTransaction(next) - sizeOfTransaction(before)
@@ -452,7 +535,10 @@ export class TransactionCoordinator {
     return this.#move(partition, complete(prepared, this.#now))
   }
 
-  /** A coordinator before this one has written Prepare, and perhaps some of the markers. */
+  /**
+   * Completes the loaded transactions for which an earlier coordinator has written the Prepare
+   * record, and perhaps some of the markers.
+   */
   *#resume(partition: number, loaded: readonly Transaction[]): Generator<void, void, void> {
     if (this.#readOnly) return
     for (const transaction of loaded.filter(isPrepared)) {

@@ -6,28 +6,45 @@ import { awaitInSteps, eachInSteps, type Steps } from '../../base/concurrency/st
 import type { Transaction } from './transaction.ts'
 import { int64Key } from '../../base/collections/safe-key.ts'
 
-/** They are copied to another thread and back. */
+/**
+ * The number of ids in one request to the thread that matches the pattern. They are copied to it,
+ * and the matches back.
+ */
 const IDS_AT_ONCE = 2000
-/** After this time no more ids are matched. */
+/**
+ * The time limit for matching all ids against the pattern. After it, the request fails with
+ * INVALID_REGULAR_EXPRESSION.
+ */
 const LIMIT_MS = 10_000
 
+/** The filters of a ListTransactions request. */
 export interface TransactionFilter {
-  /** By exact name; none given: any. Names that no state has match nothing. */
+  /**
+   * The exact names of the states to list, or an empty list for all. An unknown name matches
+   * nothing.
+   */
   readonly states: readonly string[]
-  /** None given: any. */
+  /** The producer ids to list, or an empty list for all. */
   readonly producerIds: readonly bigint[]
-  /** Only transactions that have been open longer, in milliseconds; negative: any. An id without one always is. */
+  /**
+   * The time for which a transaction must have been open, or a negative number for no filter. An id
+   * without a start time always passes.
+   */
   readonly durationMs: bigint
-  /** A regular expression for the whole id; null and '' are any. */
+  /**
+   * A regular expression that the whole transactional id must match. Null and the empty string
+   * match all.
+   */
   readonly idPattern: string | null
 }
 
 /**
- * The transactions that pass every filter.
- * @param transactions not an array, which each waiting request would keep
- * @param patterns matches ids as it does the topics of groups
+ * Returns the transactions that pass every filter, or the error for the client.
  *
  * Kafka: coordinator/transaction/TransactionStateManager.scala, listTransactionStates
+ * @param transactions a lazy iterable, because each waiting request would keep an array in memory
+ * @param patterns the matcher of consumers' topic patterns, which is used here for transactional
+ * ids
  */
 export function* listTransactions(
   transactions: Iterable<readonly [partition: number, Transaction]>,

@@ -9,7 +9,7 @@ import type { Transaction } from './transaction.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
 import { TRANSACTIONS_TOPIC } from '../../internal-topics/internal-topics.ts'
 
-/** The one type of key there is; records of others are skipped. */
+/** The only known type of record key. Records with other types are skipped. */
 const TRANSACTION_KEY = 0
 /** Tombstones are gathered into batches of about this size. */
 const TOMBSTONE_BATCH_BYTES = 65_536
@@ -25,25 +25,31 @@ export class TransactionLog extends CoordinatorLog {
     super(TRANSACTIONS_TOPIC, options)
   }
 
-  /** @returns undefined if the topic does not exist */
+  /** Returns the partition that holds an id's records, or undefined if the topic does not exist. */
   partitionFor(transactionalId: string): number | undefined {
     const count = this.partitionCount
     return count === 0 ? undefined : coordinatorPartition(transactionalId, count)
   }
 
-  /** The epoch that markers carry, so that a log can fence a coordinator that was replaced. */
+  /**
+   * Returns the epoch that markers carry, so that a log can fence a coordinator that was replaced.
+   * It is the partition's leader epoch, or −1 if this broker does not serve the partition.
+   */
   coordinatorEpoch(partition: number): number {
     const target = this.target(partition)
     return typeof target === 'string' ? -1 : target.leaderEpoch
   }
 
-  /** Infinite if nothing is appended to the partition here. */
+  /** Returns the partition's `max.message.bytes`, or Infinity if this broker does not serve it. */
   #maxBatchBytes(partition: number): number {
     const target = this.target(partition)
     return typeof target === 'string' ? Infinity : target.log.config.maxMessageBytes
   }
 
-  /** Whether the names of the topics alone are more than a batch may have. A record of megabytes takes long to write. */
+  /**
+   * Whether a transaction's topic names alone exceed the size of a batch. This cheap check avoids
+   * encoding a record of megabytes that would be refused.
+   */
   isTooLarge(partition: number, { partitions }: Transaction): boolean {
     let bytes = 0
     for (const topic of partitions.keys()) bytes += topic.length
@@ -52,16 +58,18 @@ export class TransactionLog extends CoordinatorLog {
 
   /**
    * Appends one record as one batch.
-   * @param spareBytes the batch has to stay so far below `max.message.bytes`
-   * @returns the error for the client, undefined if the record is in the log
+   * @param spareBytes the margin by which the batch must stay below `max.message.bytes`
+   * @returns the error for the client, or undefined if the record is in the log
    */
   append(partition: number, record: CoordinatorRecord, spareBytes = 0): ErrorName | undefined {
     return this.#append(partition, [record], spareBytes)
   }
 
   /**
-   * Appends tombstones, a batch in each step, until one fails.
-   * @param isDoomed asked in the step that writes
+   * Appends the tombstones of transactional ids, a batch in each step, until an append fails.
+   * @param shouldDelete is called for each id in the step that writes, because the id may be used
+   * again between steps
+   * @param onGone is called for each id whose tombstone has been written
    */
   *appendTombstones(
     partition: number,
@@ -98,10 +106,12 @@ export class TransactionLog extends CoordinatorLog {
   }
 
   /**
-   * Reads a partition from its log start to its log end: what the coordinator wrote counts, whether or not the high watermark
-   * of a checkpoint covers it. The reader throws UnsupportedVersionError, InvalidRecordError or CorruptBatchError for records
-   * that cannot be read: an id whose newest state is unknown cannot be coordinated.
-   * @param onRecord gets undefined for a marker, which clients can have written here, and for an empty batch
+   * Returns a reader of a partition from its log start to its log end. Everything that the
+   * coordinator wrote counts, whether or not the checkpointed high watermark covers it. The reader
+   * throws UnsupportedVersionError, InvalidRecordError or CorruptBatchError for records that cannot
+   * be read, because an id whose newest state is unknown cannot be coordinated.
+   * @param onRecord receives each record with its cost for the loader. It gets undefined for an
+   * empty batch, and for a marker, which a client may have written here.
    */
   reader(
     partition: number,

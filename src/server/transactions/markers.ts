@@ -12,17 +12,32 @@ import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** Each takes a write. */
+/**
+ * The maximum number of a transaction's markers that are written without a pause. Each takes a
+ * write.
+ */
 const MARKERS_AT_ONCE = 100
-/** The tables of all logs may grow with a marker's producer. */
+/**
+ * The time after which the remaining markers are left to later turns of the event loop. Writes can
+ * be slow, because the producer table of every log may have to grow.
+ */
 const AT_ONCE_MS = 10
-/** What the client of a small transaction sees does not depend on the machine's speed. */
+/**
+ * The number of markers that are written regardless of that time, so that what the client of a
+ * small transaction sees does not depend on the machine's speed.
+ */
 const ALWAYS_AT_ONCE = 4
-/** The event loop flushes these, if `flush.messages` asks for it. */
+/**
+ * The maximum number of markers to `__consumer_offsets` that are written without a pause. The event
+ * loop itself flushes these if `flush.messages` requires it.
+ */
 const OF_OFFSETS_AT_ONCE = 4
-/** Of markers that wait for the disk. Above it each transaction has one at a time. */
+/**
+ * The number of markers waiting for the disk above which each transaction writes only one at a
+ * time.
+ */
 const MANY_WAITING = 5000
-/** Of a batch with a marker. */
+/** The size of a batch that holds one marker. */
 export const MARKER_BYTES = 78
 
 export type MarkerAppends = PartitionAppends &
@@ -30,10 +45,10 @@ export type MarkerAppends = PartitionAppends &
 
 export type Places = readonly { readonly topic: string; readonly partition: number }[]
 
-/** A promise if the marker waits for the disk. */
+/** The result of writing a marker. It is a promise if the marker has to wait for the disk. */
 export type Written = ErrorName | Promise<ErrorName>
 
-/** The end of a producer's transaction in one partition. */
+/** A control record that ends a producer's transaction in one partition. */
 export interface Marker {
   readonly producerId: bigint
   readonly producerEpoch: number
@@ -45,7 +60,7 @@ export interface Marker {
 
 /**
  * Writes the marker of a prepared transaction into each of `partitions`.
- * @returns an error for each of them, `NONE` when the marker is in its log
+ * @returns a result for each partition, which is `NONE` if the marker is in its log
  */
 export type WriteMarkers = (
   prepared: Transaction,
@@ -54,8 +69,8 @@ export type WriteMarkers = (
 ) => readonly ErrorName[] | Promise<readonly ErrorName[]>
 
 /**
- * Writes markers into partitions. One into `__consumer_offsets` also makes the transaction's offsets visible, or drops
- * them.
+ * Writes transaction markers into the partitions that this broker leads. A marker in
+ * `__consumer_offsets` also makes the transaction's offsets visible, or drops them.
  *
  * Kafka: core/server/KafkaApis.scala, handleWriteTxnMarkersRequest
  */
@@ -63,7 +78,10 @@ export class TransactionMarkers {
   readonly #replicas: MarkerAppends
   readonly #groups: Pick<GroupCoordinator, 'transactionEnded'>
   readonly #clock: Clock
-  /** By `topic-partition`. Thousands of transactions share one place in a log's line. */
+  /**
+   * The pending `prepareAppend` of each log, by `topic-partition`. Thousands of transactions share
+   * it, so that they take only one place in the log's queue.
+   */
   readonly #preparing = new Map<string, Promise<void>>()
   #waitingCount = 0
 
@@ -77,7 +95,11 @@ export class TransactionMarkers {
     this.#clock = options.clock
   }
 
-  /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
+  /**
+   * Writes a marker into each partition, at once if that is quick. Otherwise the rest follow in
+   * later turns of the event loop, and the producer gets CONCURRENT_TRANSACTIONS until they are
+   * done.
+   */
   writeAll(partitions: Places, marker: Marker): ReturnType<WriteMarkers> {
     const areFew =
       partitions.length <= MARKERS_AT_ONCE &&
@@ -107,7 +129,11 @@ export class TransactionMarkers {
     }
   }
 
-  /** Resolves when {@link writeAll} need not wait for the disk, or open logs; undefined if that is so now, or they are too many for one step. */
+  /**
+   * Readies the partitions' logs, so that {@link writeAll} need neither wait for the disk nor open
+   * a log. Returns a promise to wait for, or undefined if they are ready or too many to be written
+   * without a pause anyway.
+   */
   prepare(partitions: Iterable<Places[number]>): Promise<unknown> | undefined {
     const few: Places[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
@@ -137,13 +163,18 @@ export class TransactionMarkers {
     return partitions.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))
   }
 
-  /** @returns `NONE` when the marker is in the log, or is left out for the limit of producers */
+  /**
+   * Writes one marker.
+   * @returns `NONE` if the marker is in the log, or was skipped because the limit on producers is
+   * reached, and otherwise the error
+   */
   write(topic: string, partition: number, marker: Marker): Written {
     const { producerId, producerEpoch, coordinatorEpoch, outcome, transactionVersion } = marker
     const target = this.#replicas.partition(topic, partition)
     if (typeof target === 'string') return target
     if (producerId < 0n || producerEpoch < 0) return 'UNKNOWN_SERVER_ERROR'
-    // It would add a producer that has written nothing here, and has nothing to end. Verification keeps its late batches out.
+    // The marker would add state for a producer that has written nothing to this log, and so has
+    // nothing to end. Verification keeps its late batches out.
     if (
       target.writeFailure === undefined &&
       !this.#replicas.producers.admits(target.log, producerId)
@@ -161,7 +192,7 @@ export class TransactionMarkers {
       this.#waitingCount++
       return result.finally(() => this.#waitingCount--).then(errorOf)
     }
-    // The groups change in the order of their log.
+    // This append is synchronous, so that the groups change in the order of their log.
     const error = errorOf(this.#replicas.append(target, batch, options))
     if (error === 'NONE') this.#groups.transactionEnded(partition, producerId, outcome)
     return error
@@ -172,7 +203,7 @@ function errorOf({ errorCode }: AppendResult): ErrorName {
   return errorName(errorCode)
 }
 
-/** Without a promise for each that is written already. */
+/** Waits for all results, without creating a promise for each that is already known. */
 async function whenWritten(all: readonly Written[]): Promise<readonly ErrorName[]> {
   const late = (await Promise.all(all.filter((each) => typeof each !== 'string'))).values()
   return all.map((each) =>

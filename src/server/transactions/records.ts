@@ -1,3 +1,4 @@
+/** Converts the state of a transactional id from and to its record in `__transaction_state`. */
 import { InvalidRecordError } from '../../base/errors.ts'
 import {
   readTransactionRecord,
@@ -7,20 +8,25 @@ import {
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import { NO_PARTITIONS, stateId, stateOfId, type Transaction } from './transaction.ts'
 
-/** In a record of an id that is gone. Kafka writes a tombstone instead. */
+/**
+ * The status of a deleted id. It is accepted in a record, although Kafka writes a tombstone
+ * instead.
+ */
 const DEAD = 6
 
-/** What a record of `__transaction_state` means for its transactional id. */
+/** A decoded record of `__transaction_state`. */
 export interface ReadTransaction {
   readonly transactionalId: string
-  /** Undefined: the id is gone. */
+  /** The id's state, or undefined if the record deletes the id. */
   readonly transaction: Transaction | undefined
 }
 
 /**
- * A transactional id as its record, in the bytes that Kafka 4.1 writes. The producer id before the last move is written
- * only if it differs, and the next one only if there is one: 4.1 leaves both out but reads them, 4.3 writes them.
- * @param level of `transaction.version`; at 0 values have version 0, which keeps neither producer ids nor client version
+ * Encodes the state of a transactional id in the bytes that Kafka 4.1 writes. The previous producer
+ * id is written only if it differs, and the next one only if there is one. Kafka 4.1 omits both but
+ * reads them, and 4.3 writes them.
+ * @param level the feature level of `transaction.version`. At 0 the value has version 0, which
+ * stores neither those two ids nor the client's transaction version.
  */
 export function transactionRecord(transaction: Transaction, level: number): CoordinatorRecord {
   const { transactionalId, producerId, previousProducerId, state, partitions } = transaction
@@ -49,8 +55,9 @@ export function transactionTombstone(transactionalId: string): CoordinatorRecord
 }
 
 /**
- * @throws UnsupportedVersionError for a key or value that a newer Kafka wrote, MalformedMessageError and
- *   InvalidRecordError for bytes that no Kafka wrote
+ * Decodes a record of `__transaction_state`.
+ * @throws UnsupportedVersionError for a key or value that a newer Kafka wrote, and
+ * MalformedMessageError or InvalidRecordError for bytes that no Kafka wrote
  */
 export function readTransaction(record: CoordinatorRecord): ReadTransaction {
   const { key, value } = readTransactionRecord(record)

@@ -8,13 +8,15 @@ import { sizeOfTransaction, type Transaction } from './transaction.ts'
 /** The transactional ids of one partition of `__transaction_state`. */
 interface PartitionState {
   readonly transactions: Map<string, Transaction>
-  /** See {@link sizeOfTransaction}. */
+  /** The estimated memory of the transactions. See {@link sizeOfTransaction}. */
   bytes: number
 }
 
 /**
- * All transactional ids, by partition of `__transaction_state`. A partition is read when one of its ids is first asked
- * for, and all are read in the background after the start; a long one is read in slices, and its clients have to wait.
+ * Holds all transactional ids in memory, by partition of `__transaction_state`. A partition is
+ * loaded when one of its ids is first needed, and all are loaded in the background after the start.
+ * A large one is loaded in slices (server/coordinator/loader.ts), and its clients get
+ * COORDINATOR_LOAD_IN_PROGRESS meanwhile.
  *
  * Kafka: coordinator/transaction/TransactionStateManager.scala
  */
@@ -32,7 +34,7 @@ export class TransactionTable {
     readonly onLoaded: (partition: number, transactions: readonly Transaction[]) => void
     /** Called when there is work for {@link loadNext}. */
     readonly onWaiting: () => void
-    /** Called with what made a partition unreadable. */
+    /** Called with the error that made a partition unreadable. */
     readonly onFailure: (error: unknown) => void
   }) {
     this.log = options.log
@@ -49,7 +51,8 @@ export class TransactionTable {
       }),
       onLoaded: (partition, { transactions }) =>
         options.onLoaded(partition, [...transactions.values()]),
-      // A coordinator that does not know the newest state of an id could commit what was aborted.
+      // A partition with an unreadable record is not served, because a coordinator that does not
+      // know the newest state of an id could commit a transaction that was aborted.
       onError: (partition, state, error) => {
         if (isTransientFailure(error)) this.#refused.add(partition)
         state.transactions.clear()
@@ -68,21 +71,24 @@ export class TransactionTable {
     this.#isClosed = true
   }
 
-  /** Transactional ids in memory. */
+  /** The number of transactional ids in memory. */
   get size(): number {
     let size = 0
     for (const { state } of this.#loader.loads.values()) size += state.transactions.size
     return size
   }
 
-  /** Of all ids with their partitions. */
+  /** The estimated memory of all ids and the partitions of their transactions. */
   get bytes(): number {
     let sum = 0
     for (const { state } of this.#loader.loads.values()) sum += state.bytes
     return sum
   }
 
-  /** The partition of an id that can be asked about now, else the error for the client. */
+  /**
+   * Returns the id's partition if it is loaded and served here, and otherwise the error for the
+   * client. This starts loading the partition if necessary.
+   */
   place(transactionalId: string): number | ErrorName {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(transactionalId)
@@ -95,17 +101,20 @@ export class TransactionTable {
     return 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
-  /** @param partition from {@link place} */
+  /**
+   * Returns the state of an id, or undefined if it is unknown.
+   * @param partition the result of {@link resolvePartition}
+   */
   get(partition: number, transactionalId: string): Transaction | undefined {
     return this.#loader.loads.get(partition)?.state?.transactions.get(transactionalId)
   }
 
-  /** The new state has been written. */
+  /** Stores an id's new state. Call it after the state's record has been written. */
   set(partition: number, transaction: Transaction): void {
     this.#put(partition, transaction.transactionalId, transaction)
   }
 
-  /** The tombstone has been written. */
+  /** Removes an id. Call it after its tombstone has been written. */
   delete(partition: number, transactionalId: string): void {
     this.#put(partition, transactionalId, undefined)
   }
@@ -120,7 +129,10 @@ export class TransactionTable {
     else transactions.set(transactionalId, transaction)
   }
 
-  /** Ids of the partitions that have been read, with the number of their partition. */
+  /**
+   * Iterates over the transactions of all fully loaded partitions, each with the number of its
+   * partition.
+   */
   *loaded(): Generator<readonly [partition: number, transaction: Transaction], void, void> {
     for (const [partition, { status, state }] of this.#loader.loads) {
       if (status !== 'loaded') continue
@@ -128,19 +140,28 @@ export class TransactionTable {
     }
   }
 
-  /** Why not every id can be listed; what is left to read is read if it is little. */
+  /**
+   * Returns the error with which a listing of all ids must be refused, or undefined if all are
+   * loaded. If little is left to load, it loads that first.
+   */
   *listRefusal(): Steps<ErrorName | undefined> {
     const isLoaded = yield* loadIfSmall(() => this.#isClosed || this.#loader.loadSlice())
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     return isLoaded ? undefined : 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
-  /** Reads the next slice of what has not been read, first what clients have asked for. @returns false when there is nothing left */
+  /**
+   * Loads the next slice, starting with the partitions that clients have asked for.
+   * @returns false if nothing is left to load
+   */
   loadNext(): boolean {
     return this.#loader.loadNext()
   }
 
-  /** Forgets what a partition holds. It is read again when it is asked for. @returns its transactional ids */
+  /**
+   * Drops the state of a partition, which is loaded again when it is needed.
+   * @returns the partition's transactional ids
+   */
   unload(partition: number): readonly string[] {
     const ids = [...(this.#loader.loads.get(partition)?.state?.transactions.keys() ?? [])]
     this.#loader.unload(partition)
@@ -148,7 +169,7 @@ export class TransactionTable {
     return ids
   }
 
-  /** What the disk has refused is read again. */
+  /** Unloads the partitions whose load failed with an I/O error, so that they are loaded again. */
   forgetRefusals(): void {
     for (const partition of this.#refused) this.unload(partition)
   }

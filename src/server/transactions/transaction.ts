@@ -1,19 +1,22 @@
 import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 
-/** A state that a transactional id can be in here, and in records. */
+/** The states that a transactional id can have in this coordinator and in its records. */
 export type TransactionState = Exclude<
   (typeof TRANSACTION_STATES)[number],
   'Dead' | 'PrepareEpochFence'
 >
 
-/** Every name that clients may filter by. */
+/** The names of all of Kafka's states, by which clients may filter a listing. */
 export const STATE_NAMES: ReadonlySet<string> = new Set(TRANSACTION_STATES)
 
 export function stateId(state: TransactionState): number {
   return TRANSACTION_STATES.indexOf(state)
 }
 
-/** @returns undefined for a number that no record of a live transactional id carries */
+/**
+ * Returns the state with a record's status number, or undefined for a number that no record of a
+ * live transactional id carries.
+ */
 export function stateOfId(id: number): TransactionState | undefined {
   const state = TRANSACTION_STATES[id]
   return state === 'Dead' || state === 'PrepareEpochFence' ? undefined : state
@@ -24,36 +27,55 @@ export type TopicPartitions = ReadonlyMap<string, ReadonlySet<number>>
 
 export const NO_PARTITIONS: TopicPartitions = new Map()
 
-/** How the request that moved a transaction treats epochs: 2 as KIP-890 does, 0 as older clients do. */
+/**
+ * The transaction protocol of the client that caused a transition: 2 bumps the epoch with every
+ * transaction (KIP-890), and 0 is that of older clients.
+ */
 export type ClientTransactionVersion = 0 | 2
 
 /**
- * A transactional id with its transaction, as one record keeps it. It never changes: each move makes the next one.
+ * The state of a transactional id and its current transaction, as one record stores it. The object
+ * is immutable, so each transition creates a new one.
  *
  * Kafka: coordinator/transaction/TransactionMetadata.java
  */
 export interface Transaction {
   readonly transactionalId: string
   readonly producerId: bigint
-  /** The producer id before the last move; −1 for a new id and after a load that found none. */
+  /**
+   * The producer id before the last transition. It is −1 for a new id, and if the loaded record had
+   * none.
+   */
   readonly previousProducerId: bigint
-  /** The producer id that follows an exhausted epoch; −1 unless the transaction is prepared with one. */
+  /**
+   * The producer id to switch to because the epochs of the current one are exhausted. It is −1
+   * except in a prepared transaction that has exhausted them.
+   */
   readonly nextProducerId: bigint
-  /** −1 only for a new id that has not been written. */
+  /** The producer's epoch. It is −1 only for a new id whose record has not been written. */
   readonly producerEpoch: number
-  /** The epoch that a repeated InitProducerId may still name; −1 for none. It is not written. */
+  /**
+   * The previous epoch, which a retried InitProducerId may still name, or −1 if there is none. It
+   * is not stored in the record.
+   */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
   readonly state: TransactionState
   readonly partitions: TopicPartitions
-  /** Milliseconds since 1970 of the first partition; −1 in Empty. */
+  /**
+   * The time at which the transaction got its first partition, in epoch milliseconds, or −1 in the
+   * state Empty.
+   */
   readonly startMs: bigint
-  /** Milliseconds since 1970 of the last move. */
+  /** The time of the last transition, in epoch milliseconds. */
   readonly lastUpdateMs: bigint
   readonly clientVersion: ClientTransactionVersion
 }
 
-/** Markers are still to be written, and every other request has to wait for them. */
+/**
+ * Whether the transaction's outcome is decided but its markers are still to be written. Every other
+ * request for the id has to wait for them.
+ */
 export function isPrepared({ state }: Transaction): boolean {
   return state === 'PrepareCommit' || state === 'PrepareAbort'
 }
@@ -62,7 +84,10 @@ export function hasPartition(partitions: TopicPartitions, topic: string, index: 
   return partitions.get(topic)?.has(index) === true
 }
 
-/** The union. It is `partitions` itself if that has all of `added`. */
+/**
+ * Returns the union of two sets of partitions. The result is `partitions` itself if that already
+ * contains all of `added`.
+ */
 export function withPartitions(
   partitions: TopicPartitions,
   added: TopicPartitions,
@@ -83,11 +108,14 @@ export function partitionCount(partitions: TopicPartitions): number {
   return count
 }
 
-/** A number in a set, and a set in a map, roughly. */
+/**
+ * The approximate memory of a partition number in a set. The next constant is that of a topic's set
+ * in the map.
+ */
 const PARTITION_BYTES = 24
 const TOPIC_BYTES = 200
 
-/** The memory that depends on what clients say: the id and the partitions. */
+/** Estimates the part of a transaction's memory that clients control: the id and the partitions. */
 export function sizeOfTransaction(transaction: Transaction | undefined): number {
   if (transaction === undefined) return 0
   let bytes = transaction.transactionalId.length
@@ -96,7 +124,7 @@ export function sizeOfTransaction(transaction: Transaction | undefined): number 
   return bytes
 }
 
-/** One line for each partition, by topic as they were added. */
+/** Iterates over all partitions, with the topics in the order in which they were added. */
 export function* eachPartition(
   partitions: TopicPartitions,
 ): Generator<{ readonly topic: string; readonly partition: number }, void, void> {

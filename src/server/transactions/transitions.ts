@@ -11,8 +11,9 @@ import {
 } from './transaction.ts'
 
 /**
- * What the transaction coordinator decides, as pure functions: from a transactional id as it is, a request and the time
- * to an error or the id as it is to be. Nothing here reads a log, a clock or another id.
+ * The state machine of the transaction coordinator, as pure functions. Each takes the current state
+ * of a transactional id, a request and the time, and returns an error or the next state. Nothing
+ * here reads a log, a clock or another id.
  *
  * Kafka: coordinator/transaction/TransactionCoordinator.scala, TransactionMetadata.java
  */
@@ -20,10 +21,16 @@ import {
 const NO_PRODUCER_ID = -1n
 const NO_EPOCH = -1
 const MAX_EPOCH = 0x7fff
-/** From this epoch on a producer needs another id: the last one stays for the coordinator's own fence. */
+/**
+ * The epoch from which a producer needs a new producer id. The last epoch is reserved, so that the
+ * coordinator can still fence the producer.
+ */
 const EXHAUSTED_EPOCH = MAX_EPOCH - 1
 
-/** `transaction.version` from which the coordinator's own aborts raise the epoch as EndTxn 5 does. */
+/**
+ * The level of `transaction.version` from which the coordinator's own aborts bump the epoch in the
+ * same way as EndTxn version 5.
+ */
 const EPOCH_BUMP_LEVEL = 2
 
 export interface ProducerIdAndEpoch {
@@ -31,23 +38,23 @@ export interface ProducerIdAndEpoch {
   readonly producerEpoch: number
 }
 
-/** The request is refused, and nothing changes. */
+/** The decision that a request is refused, and nothing changes. */
 export interface Refused {
   readonly error: ErrorName
 }
 
-/** The id is to become `next`, which has to be written first. */
+/** The decision that the id changes to the state `next`, whose record must be written first. */
 export interface Moved {
   readonly next: Transaction
 }
 
-/** The answer stands without a change. */
+/** The decision that a request succeeds without a change. */
 export interface Unchanged {
   readonly unchanged: Transaction
 }
 
 export interface Circumstances {
-  /** Milliseconds since 1970. */
+  /** The current time, in epoch milliseconds. */
   readonly now: bigint
   /** Reserves a producer id. */
   readonly nextProducerId: () => bigint
@@ -71,7 +78,7 @@ function moved(before: Transaction, now: bigint, changes: Partial<Transaction>):
   }
 }
 
-/** A transactional id that nobody has asked for before. */
+/** Returns the initial state of a new transactional id, with a new producer id. */
 function newTransaction(
   transactionalId: string,
   timeoutMs: number,
@@ -94,8 +101,10 @@ function newTransaction(
 }
 
 /**
- * A producer begins, or begins again. An open transaction is to be aborted first: `isOngoing`.
- * @param request.expected what the producer knows of itself, which fences it if it is out of date
+ * Decides an InitProducerId request. The result is `isOngoing` if the id has an open transaction,
+ * which the caller must abort first.
+ * @param request.expected the producer id and epoch that the producer believes it has, if any. It
+ * is fenced if they are out of date.
  */
 export function initProducerId(
   known: Transaction | undefined,
@@ -142,11 +151,14 @@ export function initProducerId(
   if (producerEpoch === NO_EPOCH || given === producerEpoch) {
     return begin({ producerEpoch: producerEpoch + 1, lastProducerEpoch: producerEpoch })
   }
-  // The answer to the request before was lost.
+  // A request with the previous epoch is a retry whose response was lost.
   return given === lastProducerEpoch ? begin({}) : refused('PRODUCER_FENCED')
 }
 
-/** The id is known, belongs to this producer in this epoch, and no markers are being written. */
+/**
+ * Returns a refusal unless the id is known, belongs to this producer in this epoch, and has no
+ * markers waiting to be written.
+ */
 function refusalOf(
   current: Transaction | undefined,
   producer: ProducerIdAndEpoch,
@@ -157,7 +169,9 @@ function refusalOf(
   return current.producerEpoch === producer.producerEpoch ? undefined : refused('PRODUCER_FENCED')
 }
 
-/** Partitions join the transaction, which begins with the first of them. */
+/**
+ * Decides the addition of partitions to a transaction. The first addition starts the transaction.
+ */
 export function addPartitions(
   current: Transaction | undefined,
   request: ProducerIdAndEpoch & {
@@ -184,7 +198,10 @@ export function addPartitions(
   }
 }
 
-/** Which partitions are part of the transaction; nothing changes. @returns a refusal, or whether a partition is */
+/**
+ * Checks which partitions are part of the transaction, without changing it.
+ * @returns a refusal, or a function that tests one partition
+ */
 export function verifyPartitions(
   current: Transaction | undefined,
   producer: ProducerIdAndEpoch,
@@ -197,7 +214,10 @@ export function verifyPartitions(
 
 export type Outcome = 'COMMIT' | 'ABORT'
 
-/** A producer ends its transaction. `clientVersion` 2 raises the epoch with it (EndTxn 5). */
+/**
+ * Decides an EndTxn request. With `clientVersion` 2 (EndTxn version 5), ending the transaction also
+ * bumps the epoch.
+ */
 export function endTransaction(
   current: Transaction | undefined,
   request: ProducerIdAndEpoch & {
@@ -236,7 +256,8 @@ function endWithBump(
   const { outcome, producerId, producerEpoch } = request
   if (current === undefined) return refused('INVALID_PRODUCER_ID_MAPPING')
   if (isPrepared(current)) return refused('CONCURRENT_TRANSACTIONS')
-  // The answer that carried the raised epoch, or the next producer id, was lost.
+  // The request may be a retry, because the response with the bumped epoch or the next producer id
+  // was lost.
   const isOverflowRetry =
     current.previousProducerId === producerId &&
     producerEpoch === EXHAUSTED_EPOCH &&
@@ -257,7 +278,7 @@ function endWithBump(
       ? { unchanged: current }
       : refused('INVALID_TXN_STATE')
   }
-  // A transaction without partitions may be aborted, for the epoch's sake.
+  // Without an open transaction only an abort is allowed, and its sole effect is to bump the epoch.
   if (outcome === 'COMMIT') return refused('INVALID_TXN_STATE')
   const { now } = circumstances
   return { next: { ...prepareWithBump(current, outcome, circumstances), startMs: now } }
@@ -279,12 +300,13 @@ function prepareWithBump(
 }
 
 /**
- * The coordinator aborts an open transaction itself, because another producer begins or its time is over. The epoch rises,
- * so the old producer is fenced.
+ * Returns the state in which the coordinator itself aborts an open transaction, because another
+ * producer has taken over the id or the transaction has timed out. The epoch rises, so the old
+ * producer is fenced.
  *
- * An exhausted epoch gets the next producer id, as in Kafka 4.4. Otherwise a producer that aborts, too, would get the last
- * epoch, which no fence can raise.
- * @param level of `transaction.version`
+ * An exhausted epoch gets the next producer id, as in Kafka 4.4. Otherwise a producer that also
+ * aborts would get the last epoch, and could then never be fenced.
+ * @param level the feature level of `transaction.version`
  */
 export function fence(
   current: Transaction,
@@ -300,7 +322,7 @@ export function fence(
   })
 }
 
-/** All markers of a prepared transaction are written. */
+/** Returns the state of a prepared transaction after all its markers have been written. */
 export function complete(prepared: Transaction, now: bigint): Transaction {
   const rotates = prepared.clientVersion === 2 && prepared.nextProducerId !== NO_PRODUCER_ID
   return moved(prepared, now, {
@@ -310,7 +332,10 @@ export function complete(prepared: Transaction, now: bigint): Transaction {
   })
 }
 
-/** What the producer is to use from now on: while the transaction is prepared, what it is when that is complete. */
+/**
+ * Returns the id and epoch that the producer must use next. For a prepared transaction, they are
+ * those that it will have once it is complete.
+ */
 export function producerAfter(transaction: Transaction): ProducerIdAndEpoch {
   const { producerId, producerEpoch } = isPrepared(transaction)
     ? complete(transaction, 0n)
@@ -318,17 +343,20 @@ export function producerAfter(transaction: Transaction): ProducerIdAndEpoch {
   return { producerId, producerEpoch }
 }
 
-/** @param prepared in PrepareCommit or PrepareAbort */
+/** Returns the outcome of a transaction, which must be in PrepareCommit or PrepareAbort. */
 export function outcomeOf(prepared: Transaction): Outcome {
   return prepared.state === 'PrepareCommit' ? 'COMMIT' : 'ABORT'
 }
 
-/** An open transaction whose producer has let its time pass. Kafka marks one of a two-phase commit with the largest timeout: that never ends. */
+/**
+ * Whether an open transaction has exceeded its timeout. Kafka marks a transaction of a two-phase
+ * commit with the largest timeout, and such a transaction never times out.
+ */
 export function isTimedOut({ state, startMs, timeoutMs }: Transaction, now: bigint): boolean {
   return state === 'Ongoing' && timeoutMs !== MAX_INT32 && startMs + BigInt(timeoutMs) < now
 }
 
-/** An id that nobody has used for `expirationMs` and that no transaction needs. */
+/** Whether an id has no transaction in progress, and has not been used for `expirationMs`. */
 export function isExpired(
   { state, lastUpdateMs }: Transaction,
   now: bigint,

@@ -13,7 +13,7 @@ import { mapStepByStep } from '../../base/concurrency/steps.ts'
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {
   readonly transactionalId: string
-  /** The memory that its request keeps until the coordinator has answered. */
+  /** The bytes of memory that the producer's request keeps until the coordinator has answered. */
   readonly keptBytes?: number
 }
 
@@ -23,16 +23,25 @@ export interface TransactionalAppend {
   readonly baseSequence: number
 }
 
-/** Why a batch may not be appended, or `requireVerified` of its append. */
+/**
+ * The result of verifying one append: the error with which it is refused, or the guard to pass to
+ * the append as `requireVerified`.
+ */
 export type Verdict = ErrorName | VerificationGuard
 
-/** A promise never rejects because of another broker. */
+/**
+ * A value that is available at once or later. The promise never rejects because of a failure of
+ * another broker.
+ */
 type Soon<Value> = Value | Promise<Value>
 
-/** Of a batch that nobody was asked about. */
+/** The guard of a batch about which the coordinator was not asked. */
 const UNGUARDED: VerificationGuard = { entry: undefined }
 
-/** A producer does not send its batch again after these. After others the log keeps its sequence, so that no later batch overtakes it. */
+/**
+ * The errors after which a producer does not resend its batch. After any other error the log
+ * remembers the batch's sequence, so that no later batch overtakes it.
+ */
 const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
   'INVALID_PRODUCER_EPOCH',
   'INVALID_PRODUCER_ID_MAPPING',
@@ -42,7 +51,11 @@ const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
   'TRANSACTION_ABORTABLE',
 ])
 
-/** Asks the coordinator of a transactional id whether partitions are part of its transaction, or to add them. `NONE` for each that is. */
+/**
+ * Asks the coordinator of a transactional id whether partitions are part of its transaction, or to
+ * add them if `adds` is true. The result has an error for each partition, which is `NONE` if the
+ * partition is part of the transaction.
+ */
 export type CoordinatorQuestion = (
   producer: TransactionalProducer,
   partitions: readonly Partition[],
@@ -70,7 +83,11 @@ export class TransactionVerification {
     return this.#config.boolean('transaction.partition.verification.enable')
   }
 
-  /** @returns one for each of `appends`; a promise if they take long, or another broker is asked */
+  /**
+   * Verifies the appends of one producer.
+   * @returns a result for each of `appends`. It is a promise if the work takes long, or if another
+   * broker must be asked.
+   */
   verify(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
@@ -97,7 +114,10 @@ export class TransactionVerification {
     })
   }
 
-  /** {@link verify}, asking again for a while as long as the transaction before is being completed. */
+  /**
+   * Does the same as {@link verify}, but for a KIP-890 producer it retries for a limited time while
+   * the previous transaction is still being completed.
+   */
   verifyPatiently(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
@@ -118,14 +138,16 @@ export class TransactionVerification {
     let verdicts = first
     while (verdicts.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
       await sleep(pauseMs)
-      // From the beginning: a marker may have come to any of the logs meanwhile.
+      // Verify all appends again, because any of the logs may have received a marker meanwhile.
       verdicts = await inLaterTurn(LANES.verificationRetries, verify)
     }
     return verdicts
   }
 }
 
-/** For a node that coordinates all transactions. */
+/**
+ * Returns the {@link CoordinatorQuery} of a single node, which coordinates all transactions itself.
+ */
 export function askOwnCoordinator(
   coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>,
 ): CoordinatorQuestion {
@@ -144,7 +166,7 @@ export function askOwnCoordinator(
   }
 }
 
-/** The numbers of partitions, by their topics. */
+/** Groups the numbers of partitions by topic. */
 export function byTopic(partitions: readonly Partition[]): Map<string, Set<number>> {
   const topics = new Map<string, Set<number>>()
   for (const { topic, partition } of partitions) {
@@ -157,11 +179,13 @@ function after<Value, Next>(value: Soon<Value>, next: (value: Value) => Soon<Nex
   return value instanceof Promise ? value.then(next) : next(value)
 }
 
-/** What a log says of an append. */
+/**
+ * The result of the log's own check of an append, which precedes the request to the coordinator.
+ */
 interface Started {
   readonly partition: Partition
   readonly verdict: Verdict
-  /** The verdict counts only if the coordinator agrees. */
+  /** Whether the coordinator must be asked. If so, the verdict holds only if it agrees. */
   readonly isAsked: boolean
 }
 
@@ -174,7 +198,8 @@ function startAll(
     const { log } = partition
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }
-      // The append tells whether a closed log has failed or moved away.
+      // A closed log is passed without a guard. The append then reports whether it has failed or
+      // moved to another broker.
       if (!log.isOpen || !log.startVerification(request))
         return { partition, verdict: UNGUARDED, isAsked: false }
       const verdict = { entry: log.producerState.verification(producerId) }
@@ -183,11 +208,14 @@ function startAll(
       return { partition, verdict: errorNameOf(error), isAsked: false }
     }
   }
-  // The tables of all logs may grow with this producer.
+  // The work runs in steps, because the producer table of every log may have to grow.
   return runSteps(LANES.largeVerifications, mapStepByStep(appends, start))
 }
 
-/** On the data path a fenced producer gets the error that it got before there was another one. */
+/**
+ * Translates PRODUCER_FENCED to INVALID_PRODUCER_EPOCH. That is the older error, which a fenced
+ * producer still gets for its appends.
+ */
 function fenced(error: ErrorName): ErrorName {
   return error === 'PRODUCER_FENCED' ? 'INVALID_PRODUCER_EPOCH' : error
 }
