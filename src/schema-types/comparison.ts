@@ -1,10 +1,16 @@
+/**
+ * The parts that the compatibility checks of Avro, Protobuf and JSON Schema share. A check asks
+ * whether a reader's schema can read the data of a writer's schema, as a schema registry does
+ * before it accepts a new version. An empty list of problems means that it can.
+ */
 import { StepBudget } from './limits.ts'
 
+/** The most problems that are kept for one pair of types. */
 const MAX_PROBLEMS = 10
 
 /** One reason why a reader's schema cannot read a writer's data. */
 export interface Problem {
-  /** The names of the fields that lead to it, each after a dot. */
+  /** The names of the fields that lead to the problem, each after a dot. */
   readonly path: string
   readonly text: string
 }
@@ -13,6 +19,10 @@ export function problem(text: string): Problem[] {
   return [{ path: '', text }]
 }
 
+/**
+ * Returns the problem for a change that kafkats has no rule for, and therefore treats as
+ * incompatible.
+ */
 export function cannotJudge(what: string): Problem[] {
   return problem(`${what} has changed, and kafkats cannot judge that`)
 }
@@ -21,16 +31,26 @@ export function inField(name: string, problems: readonly Problem[]): Problem[] {
   return problems.map(({ path, text }) => ({ path: `.${name}${path}`, text }))
 }
 
-/** One comparison of a reader's schema with a writer's. It remembers pairs of types, because types can contain themselves. */
+/**
+ * The state of one comparison of a reader's schema with a writer's. It caches the result for each
+ * pair of types, because types can contain themselves, and it limits the work.
+ */
 export class Comparison extends StepBudget {
-  /** Changes that are compatible, although values change their meaning. */
+  /** The changes that are compatible, but alter the meaning of values. */
   readonly warnings = new Set<string>()
   readonly #known = new Map<object, Map<object, Problem[]>>()
-  /** Each of these forgets a pair that counts as compatible. */
+  /**
+   * The undo actions for the cached pairs, which may rest on the assumption that an unfinished pair
+   * is compatible.
+   */
   readonly #assumed: (() => void)[] = []
   #compared = 0
 
-  /** A pair counts as compatible while it is being compared. If it is not, what was concluded meanwhile is forgotten. */
+  /**
+   * Compares a pair of types with `compare`, unless its result is cached. While the pair is being
+   * compared it is assumed to be compatible, which ends recursion. If it turns out not to be, the
+   * results that were cached meanwhile are dropped.
+   */
   once(reader: object, writer: object, compare: () => Problem[]): Problem[] {
     this.spend()
     const count = ++this.#compared
@@ -41,12 +61,17 @@ export class Comparison extends StepBudget {
     const first = this.#assumed.push(() => byWriter.delete(writer)) - 1
     const problems = compare().slice(0, MAX_PROBLEMS)
     if (problems.length > 0) for (const forget of this.#assumed.splice(first)) forget()
-    // Most pairs of two wide unions fail at once, and to keep them would only take memory.
+    // A failure that needed no nested comparison is not cached. Most pairs of two wide unions fail
+    // so, and would only take memory.
     if (this.#compared > count || problems.length === 0) byWriter.set(writer, problems)
     return problems
   }
 
-  /** No problems if one of the candidates has none. Otherwise those of the first that fails inside a field, or of the first. */
+  /**
+   * Returns no problems if some candidate has none. Otherwise returns the problems of the first
+   * candidate that fails inside a field, or else of the first. Returns undefined if there are no
+   * candidates.
+   */
   anyOf<T>(candidates: readonly T[], compare: (candidate: T) => Problem[]): Problem[] | undefined {
     let closest: Problem[] | undefined
     for (const candidate of candidates) {

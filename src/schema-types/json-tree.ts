@@ -1,8 +1,12 @@
+/**
+ * A JSON parser and printer for schemas, which keep the order of members and the spelling of
+ * numbers. The registry's canonical text of a schema depends on both.
+ */
 import { InvalidInputError } from '../base/errors.ts'
 import { messageOf } from '../base/platform/system-errors.ts'
 import { checkLevel } from './limits.ts'
 
-/** A number as it was written. */
+/** A JSON number, as it was written. */
 export class JsonNumber {
   readonly text: string
 
@@ -11,15 +15,21 @@ export class JsonNumber {
   }
 }
 
-/** JSON as a schema's identity needs it. Libraries give plain objects, which move members such as "404" to the front. */
+/**
+ * A parsed JSON value. Objects are maps, because a plain object would move members such as "404" to
+ * the front.
+ */
 export type Json = null | boolean | string | JsonNumber | Json[] | JsonObject
 export type JsonObject = Map<string, Json>
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]|[^\s[\]{},:]+/g
-/** One level of types takes up to four levels of JSON: a record, its fields, one field, and a union. */
+/**
+ * The levels of JSON that one level of types can take: a record, its list of fields, one field, and
+ * a union.
+ */
 const DEPTH_PER_LEVEL = 4
 
-/** Throws InvalidInputError. */
+/** Parses JSON text. Throws InvalidInputError if it is invalid or nested too deeply. */
 export function parseJsonTree(text: string): Json {
   try {
     JSON.parse(text)
@@ -45,7 +55,7 @@ export function parseJsonTree(text: string): Json {
   return read(next(), 0)
 }
 
-/** Compact JSON. */
+/** Prints JSON without blanks. `printNumber` can respell each number. */
 export function printJson(json: Json, printNumber = (text: string): string => text): string {
   if (json instanceof JsonNumber) return printNumber(json.text)
   if (Array.isArray(json)) return `[${json.map((item) => printJson(item, printNumber)).join()}]`
@@ -57,7 +67,7 @@ export function printJson(json: Json, printNumber = (text: string): string => te
   return `{${members.join()}}`
 }
 
-/** Sorts the members of all objects. */
+/** Returns a copy in which the members of all objects are sorted by name. */
 export function sortedJson<T extends Json>(json: T): T {
   if (Array.isArray(json)) return json.map(sortedJson) as T
   if (!(json instanceof Map)) return json

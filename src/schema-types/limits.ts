@@ -1,11 +1,18 @@
+/**
+ * The limits on the schemas that kafkats parses and compares. They keep a huge or deeply nested
+ * schema from exhausting the stack, the heap or the time.
+ */
 import { InvalidInputError } from '../base/errors.ts'
 
+/** The deepest nesting of types. */
 export const MAX_LEVELS = 256
-/** A full name is repeated wherever its type is used. */
+/**
+ * The longest full name. It is limited because a full name is repeated wherever its type is used.
+ */
 const MAX_NAME_CHARS = 4096
 const MAX_STEPS = 1_000_000
 
-/** A schema may be valid, but it is beyond a limit. */
+/** The error for a schema that may be valid, but exceeds a limit. */
 export class SchemaLimitError extends InvalidInputError {}
 
 export function checkLevel(level: number): void {
@@ -18,7 +25,10 @@ export function checkedName(name: string): string {
   throw new SchemaLimitError(`a full name has more than ${MAX_NAME_CHARS} characters`)
 }
 
-/** Counts work that can grow faster than the schemas. */
+/**
+ * Limits work that can grow faster than the size of the schemas. `spend` throws SchemaLimitError
+ * once the budget is used up.
+ */
 export class StepBudget {
   #steps = 0
 

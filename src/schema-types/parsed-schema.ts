@@ -6,7 +6,10 @@ import { SchemaLimitError } from './limits.ts'
 export const SCHEMA_TYPES: readonly string[] = ['JSON', 'PROTOBUF', 'AVRO']
 const MAX_REFERENCED_CHARS = 16 * 1024 * 1024
 
-/** Loads the code for the schema's type, and parses it. Throws InvalidInputError. */
+/**
+ * Parses a schema of any type, which is Avro by default. The parser of each type is loaded on
+ * demand. Throws InvalidInputError.
+ */
 export async function parseSchema(schema: Schema): Promise<ParsedSchema> {
   const { type = 'AVRO' } = schema
   const referenced = allReferences(schema)
@@ -17,7 +20,7 @@ export async function parseSchema(schema: Schema): Promise<ParsedSchema> {
   throw new InvalidInputError(`its type is ${type}, and not one of ${SCHEMA_TYPES.join(', ')}`)
 }
 
-/** The direct and indirect references, each after those that it needs. */
+/** Returns the direct and indirect references of a schema, each after those that it depends on. */
 function allReferences(root: Schema): Schema['references'] {
   const all: Schema['references'][number][] = []
   const names = new Map<Schema, Set<string>>()

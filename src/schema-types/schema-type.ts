@@ -1,21 +1,34 @@
 import type { Comparison, Problem } from './comparison.ts'
 
-/** A schema of any type. */
+/**
+ * A parsed schema of Avro, Protobuf or JSON Schema, with the operations that a schema registry
+ * needs. `Model` is the parsed form of that type.
+ */
 export interface ParsedSchema<Model = unknown> {
   readonly model: Model
-  /** Throws InvalidInputError for what a new schema may not have, although older registries have stored it. */
+  /**
+   * Applies the stricter checks for a new schema, which schemas that older registries have stored
+   * may fail. Throws InvalidInputError.
+   */
   validate?(): Promise<void> | void
-  /** The canonical text, which is stored. */
+  /** Returns the canonical text, which a registry stores. */
   text(normalize?: boolean): string
   /**
-   * A key that all spellings share which Confluent's registry takes for the same schema.
-   * @param isResolved Avro's referenced types count as written out
+   * Returns a key that is equal for all spellings that Confluent's registry treats as the same
+   * schema.
+   *
+   * @param isResolved Whether Avro's referenced types count as if they were written out.
    */
   identity(normalize: boolean, isResolved?: boolean): string
-  /** Avro: the canonical text with the referenced types written out. */
+  /**
+   * Returns the canonical text with the referenced types written out. Only Avro has this method.
+   */
   resolved?(normalize?: boolean): string
-  /** Protobuf: the descriptor in base64. */
+  /** Returns the file's descriptor in base64. Only Protobuf has this method. */
   serialized?(): Promise<string>
-  /** Why this schema cannot read what another of its type has written. */
+  /**
+   * Returns the reasons why this schema cannot read data that was written with `writer`, a schema
+   * of the same type. The list is empty if it can.
+   */
   problemsReading(writer: Model, comparison: Comparison): Problem[]
 }

@@ -1,8 +1,8 @@
-/** A schema as text, with those that it refers to. */
+/** The text of an Avro, Protobuf or JSON schema, with the schemas that it refers to. */
 export interface Schema {
   readonly text: string
-  /** `AVRO`, `PROTOBUF` or `JSON`, if a registry says so. */
+  /** The schema's type, `AVRO`, `PROTOBUF` or `JSON`, if a registry has given it. */
   readonly type?: string | undefined
-  /** By the names that the schema uses for them. */
+  /** The referenced schemas, each with the name that this schema uses for it. */
   readonly references: readonly { readonly name: string; readonly schema: Schema }[]
 }

@@ -3,7 +3,7 @@ import { printJson } from '../json-tree.ts'
 import { shortName } from '../short-name.ts'
 import { type AvroField, type AvroType, typeName } from './parse.ts'
 
-/** The other types that a reader's type reads. */
+/** Avro's promotions: the other writer's types that each reader's type can read. */
 const ALSO_READS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>> = {
   long: ['int'],
   float: ['int', 'long'],
@@ -12,7 +12,12 @@ const ALSO_READS: Readonly<Partial<Record<AvroType['kind'], readonly string[]>>>
   bytes: ['string'],
 }
 
-/** Avro's schema resolution. @param field the name of the innermost field, for warnings */
+/**
+ * Checks by Avro's rules of schema resolution whether `reader` can read data that was written with
+ * `writer`. Returns the problems, which are none if it can.
+ *
+ * @param field The name of the innermost field, for warnings.
+ */
 export function compareAvro(
   reader: AvroType,
   writer: AvroType,
@@ -27,7 +32,7 @@ export function compareAvro(
       const fitting = namesakesIn(reader.branches, writer).filter((branch) =>
         matches(branch, writer, comparison),
       )
-      // Decoders take the branch with the writer's full name, even if another would do.
+      // Decoders take the branch with the writer's full name, even if another would fit.
       const named = fitting.filter((branch) => typeName(branch) === typeName(writer))
       return (
         comparison.anyOf(named.length > 0 ? named : fitting, (branch) => compare(branch, writer)) ??
@@ -81,7 +86,11 @@ const indexes = new WeakMap<
   ReadonlyMap<string, readonly { readonly branch: AvroType }[]>
 >()
 
-/** The branches that have the writer's short name, or no name like it. A union of events can have thousands. */
+/**
+ * Returns the branches that can match the writer's type by name: those with its short name or such
+ * an alias, or all unnamed ones if it has no name. They are indexed, because a union of events can
+ * have thousands.
+ */
 function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[] {
   const namesOf = (type: AvroType): string[] =>
     'name' in type ? [type.name, ...type.aliases].map(shortName) : ['']
@@ -97,7 +106,7 @@ function namesakesIn(branches: readonly AvroType[], writer: AvroType): AvroType[
   )
 }
 
-/** Whether the types fit, whatever they contain. */
+/** Whether the kinds and names of two types match, without looking at what they contain. */
 function matches(reader: AvroType, writer: AvroType, comparison: Comparison): boolean {
   comparison.spend(1 + ('name' in reader ? reader.aliases.length : 0))
   if (reader.kind !== writer.kind) return ALSO_READS[reader.kind]?.includes(writer.kind) === true

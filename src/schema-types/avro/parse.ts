@@ -3,15 +3,21 @@ import { type Json, JsonNumber, type JsonObject, parseJsonTree, printJson } from
 import { checkedName, checkLevel } from '../limits.ts'
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
-/** Java's parser allows comments, and many `.avsc` files have them. */
+/**
+ * Matches a string, which is captured and kept, or a comment, which is removed. Java's parser
+ * allows comments, and many `.avsc` files have them.
+ */
 const STRING_OR_COMMENT = /("[^"\\]*(?:\\[^][^"\\]*)*"?)|\/\/.*|\/\*[^]*?(?:\*\/|$)/g
 
-/** Each type and field keeps the object that it was read from, for its doc, default and properties. */
+/**
+ * The JSON object that a type or field was parsed from, which is kept for its doc, default and
+ * properties.
+ */
 interface Written {
   readonly json: JsonObject
 }
 
-/** The names of types are full names. */
+/** A named type or a field. The name and aliases of a type are full names, with their namespace. */
 interface Named extends Written {
   readonly name: string
   readonly aliases: readonly string[]
@@ -37,8 +43,11 @@ export type AvroType =
 const NO_MEMBERS: JsonObject = new Map()
 
 /**
- * Parses a schema as Java's Avro does. avsc refuses defaults that Java takes, and drops properties. Throws InvalidInputError.
- * @param known the types of referenced schemas
+ * Parses an Avro schema as Java's Avro does, and returns its type and the named types that it
+ * defines. avsc is not used, because it refuses defaults that Java accepts, and drops properties.
+ * Throws InvalidInputError.
+ *
+ * @param known The named types of the referenced schemas, by their full names.
  */
 export function parseAvro(
   text: string,
@@ -157,7 +166,10 @@ function aliasesIn(json: JsonObject): string[] {
     : []
 }
 
-/** A leading dot stands for the empty namespace. */
+/**
+ * Qualifies a name with the namespace, unless it has a dot already. A leading dot stands for the
+ * empty namespace.
+ */
 function fullName(name: string, namespace: string): string {
   const full = name.includes('.') ? name : `${namespace}.${name}`
   return checkedName(full.lastIndexOf('.') === 0 ? full.slice(1) : full)

@@ -2,7 +2,10 @@ import { type Json, type JsonObject, sortedJson } from '../json-tree.ts'
 import { shortName } from '../short-name.ts'
 import { type AvroField, type AvroType, isPrimitive, type NamedType, namespaceOf } from './parse.ts'
 
-/** All other members are properties. */
+/**
+ * The members that Avro defines for a type, and below for a field. All other members are custom
+ * properties.
+ */
 const OF_TYPES = [
   'type',
   'name',
@@ -20,9 +23,12 @@ const OF_FIELDS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 type Member = readonly [name: string, value: Json | undefined]
 
 /**
- * The JSON that Java's Avro prints, since a GUID is made from it.
- * @param referenced these types appear only by their names
- * @param normalize sorts properties and aliases
+ * Returns the canonical JSON of an Avro schema. It must be exactly what Java's Avro prints, because
+ * the registry computes a schema's GUID from it.
+ *
+ * @param referenced The types that are printed only by their names.
+ *
+ * @param normalize Whether properties and aliases are sorted.
  */
 export function avroJson(
   root: AvroType,
@@ -77,7 +83,8 @@ export function avroJson(
   const tree = (type: AvroType, namespace: string): Json => {
     if (type.kind === 'union') return type.branches.map((each) => tree(each, namespace))
     if ('name' in type) {
-      // A type without a namespace needs a dot only where a namesake would hide it.
+      // A type without a namespace needs a leading dot only if a type of the same name in the
+      // enclosing namespace would hide it.
       const dot = !type.name.includes('.') && printed.has(`${namespace}.${type.name}`) ? '.' : ''
       if (referenced.has(type) || printed.has(type.name))
         return dot + nameWithin(type.name, namespace)

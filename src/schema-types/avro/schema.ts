@@ -6,6 +6,11 @@ import { type AvroField, type AvroType, type NamedType, parseAvro } from './pars
 import { avroJson } from './print.ts'
 import { validateAvro } from './validate.ts'
 
+/**
+ * Parses an Avro schema, and returns it with the operations that a schema registry needs.
+ * `referenced` must list each referenced schema after those that it depends on. Throws
+ * InvalidInputError.
+ */
 export function avroSchema(
   { text }: Schema,
   referenced: Schema['references'],
@@ -27,14 +32,20 @@ export function avroSchema(
   }
 }
 
-/** Java's Avro reads the default "1.5" of a float or a double as that number. */
+/**
+ * Returns a field's default for the schema's identity. Java's Avro reads the default "1.5" of a
+ * float or a double as that number.
+ */
 function parsedDefault({ type, json }: AvroField): Json | undefined {
   const value = json.get('default')
   if (typeof value !== 'string' || !['float', 'double'].includes(type.kind)) return value
   return Number(value) === parseFloat(value) ? new JsonNumber(doubleKey(value)) : value
 }
 
-/** Java's Avro reads a number with a fraction or an exponent as a double. */
+/**
+ * Returns one spelling for equal numbers. Java's Avro reads a number with a fraction or an exponent
+ * as a double.
+ */
 function numberKey(text: string): string {
   return /[.e]/i.test(text) ? doubleKey(text) : text
 }

@@ -5,7 +5,11 @@ import { type AvroType, type NamedType, typeName } from './parse.ts'
 
 const NAME = /^[A-Za-z_]\w*$/
 
-/** Checks the names and defaults of a new schema. Throws InvalidInputError. */
+/**
+ * Checks the names, defaults and sort orders of an Avro schema that is to be registered. The parser
+ * leaves these checks out, because registries hold older schemas that fail them. Throws
+ * InvalidInputError.
+ */
 export function validateAvro(defined: Iterable<NamedType>): void {
   const budget = new StepBudget()
   const checkDefault = (name: string, type: AvroType, value: Json | undefined): void => {
@@ -37,7 +41,9 @@ export function validateAvro(defined: Iterable<NamedType>): void {
   }
 }
 
-/** As since Avro 1.12, a default may fit any branch of a union. */
+/**
+ * Whether a default value fits a type. As in Avro 1.12 and later, it may fit any branch of a union.
+ */
 function fits(type: AvroType, value: Json | undefined, budget: StepBudget, level: number): boolean {
   budget.spend()
   checkLevel(level)
@@ -55,7 +61,7 @@ function fits(type: AvroType, value: Json | undefined, budget: StepBudget, level
     }
     case 'float':
     case 'double':
-      // Java reads a text too, because JSON has no NaN.
+      // Java also accepts a string, because JSON has no NaN.
       if (typeof value !== 'string') return value instanceof JsonNumber
       return value === 'NaN' || Number(value) === parseFloat(value)
     case 'bytes':

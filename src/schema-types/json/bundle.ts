@@ -1,12 +1,16 @@
 import { type Json, type JsonObject, printJson } from '../json-tree.ts'
 import type { JsonNode } from './parse.ts'
 
-/** The keywords that only give names to schemas, or hold those that a `$ref` names. */
+/**
+ * The keywords that are left out of the bundle. They only name schemas, or hold or refer to named
+ * ones.
+ */
 const OF_NAMES = ['$id', 'id', '$anchor', '$schema', '$ref', '$defs', 'definitions']
 
 /**
- * A parsed schema as one document, in which each `$ref` points to a definition of that document.
- * The validator then need not agree with the registry on what the names mean.
+ * Returns a parsed JSON Schema and its references as one document, in which each `$ref` points to a
+ * numbered definition of that document. The validator, Ajv, then need not agree with the registry
+ * on how names are resolved.
  */
 export function bundledSchema(root: JsonNode): unknown {
   const numbers = new Map([[root, 0]])
@@ -15,7 +19,7 @@ export function bundledSchema(root: JsonNode): unknown {
     const object: JsonObject = new Map()
     for (const [keyword, value] of json) {
       if (OF_NAMES.includes(keyword) || keyword === '$async') continue
-      // OpenAPI's keyword only widens a type, and the validator refuses any other use.
+      // OpenAPI's `nullable` only widens a `type`, and Ajv refuses any other use of it.
       if (keyword === 'nullable' && (value !== true || !json.has('type'))) continue
       const nodes = inner.get(keyword)
       const only = nodes?.get('')
@@ -29,7 +33,7 @@ export function bundledSchema(root: JsonNode): unknown {
     return object.set('$ref', `#/definitions/${numbers.get(target)}`)
   }
   const definitions: Record<number, unknown> = {}
-  // The loop also gets to the schemas that it adds.
+  // The loop also visits the schemas that `copy` adds to `numbers`.
   for (const [node, number] of numbers) definitions[number] = JSON.parse(printJson(copy(node)))
   return { $ref: '#/definitions/0', definitions }
 }

@@ -1,3 +1,8 @@
+/**
+ * The compatibility check of JSON Schema. It compares shapes (schema-types/json/shape.ts): a schema
+ * is either a combination of parts (`all`, `anyOf` or `oneOf`) or `Rules`, which are the keywords
+ * for one type. A reader "reads" a writer if it accepts the writer's values.
+ */
 import { RE2JS, RE2JSException } from 're2js'
 import { isTooLarge } from '../../base/text/pattern-size.ts'
 import { cannotJudge, type Comparison, inField, type Problem, problem } from '../comparison.ts'
@@ -18,12 +23,21 @@ import {
 } from './shape.ts'
 import { compareValues, valueKey } from './values.ts'
 
-/** What a comparison of two sets of keywords counts for, since it looks for each kind of keyword. */
+/**
+ * The cost of comparing two sets of keywords, in steps of the work budget. Such a comparison looks
+ * for each kind of keyword.
+ */
 const STEPS_OF_RULES = 8
-/** These keywords accept more values if a schema inside them does. `items` is a tuple here. */
+/**
+ * The keywords whose subschemas can be compared pair by pair, because they accept more values if a
+ * subschema does. `items` means its tuple form here.
+ */
 const PAIRWISE = ['additionalItems', 'items', 'patternProperties', 'prefixItems', 'propertyNames']
 
-/** Confluent's rules for JSON Schema. A keyword that they do not cover must be equal on both sides. */
+/**
+ * Checks by Confluent's rules whether `reader` can read data that was written with `writer`. A
+ * keyword that those rules do not cover must be equal on both sides.
+ */
 export function compareJson(reader: JsonNode, writer: JsonNode, comparison: Comparison): Problem[] {
   return new JsonComparer(comparison, [reader, writer]).nodes(reader, writer)
 }
@@ -60,7 +74,8 @@ class JsonComparer {
         ...(writer.kind === 'rules' ? [] : writer.parts).map((part) => [reader, part] as const),
       ]
       comparison.spend(pairs.length)
-      // A refusal explains the branch that has the writer's type.
+      // The branches with the writer's type are tried first, so that a refusal explains the most
+      // relevant one.
       const rank = ([a, b]: readonly [Shape, Shape]): number =>
         Number(a.kind === 'rules' && b.kind === 'rules' && a.type !== b.type)
       pairs.sort((a, b) => rank(a) - rank(b))
@@ -71,7 +86,10 @@ class JsonComparer {
     })
   }
 
-  /** Each of the writer's branches must be read, and by only one branch of a `oneOf`. */
+  /**
+   * Checks that the reader reads each branch of the writer, and with only one of its own branches
+   * if it is a `oneOf`.
+   */
   #branches(reader: Shape, written: readonly Shape[]): Problem[] {
     const own = reader.kind === 'rules' ? [] : reader.parts
     const reads = (a: Shape | undefined, b: Shape): boolean =>
@@ -87,7 +105,8 @@ class JsonComparer {
       return []
     })
     if (problems.length > 0 || reader.kind !== 'oneOf') return problems
-    // A branch that replaces two others breaks nothing, and neither does one that has only moved.
+    // A reader's branch that has grown into another is a problem, unless it has replaced that
+    // branch or has only moved.
     const wider = this.#overlaps
       .newIn(pairs)
       .find(
@@ -101,7 +120,10 @@ class JsonComparer {
     )
   }
 
-  /** Each part must read the writer. Most read its part in the same place, and need no search. */
+  /**
+   * Checks that each part of the reader's `all` reads the writer. Most read the writer's part at
+   * the same index, which is tried first.
+   */
   #all(parts: readonly Shape[], writer: Shape): Problem[] {
     const written =
       writer.kind === 'all' && writer.parts.length === parts.length ? writer.parts : []
@@ -136,10 +158,14 @@ class JsonComparer {
     ]
   }
 
-  /** Compares the schemas inside a keyword, if both sides have the same positions or patterns. */
+  /**
+   * Compares the subschemas of a keyword that differs, if both sides have the same positions or
+   * patterns. Any other difference cannot be judged.
+   */
   #pairwise(keyword: string, reader: Rules, writer: Rules): Problem[] {
     const [own, written] = [inner(reader, keyword), inner(writer, keyword)]
-    // The values of allOf are compared as parts of the shape, which leaves what they evaluate.
+    // The parts of `allOf` have been compared as parts of the shape. It only remains to check which
+    // properties they evaluate.
     if (
       keyword === 'allOf' &&
       reader.keywords.has('unevaluatedProperties') &&
@@ -158,14 +184,20 @@ class JsonComparer {
     )
   }
 
-  /** Whether each part of the writer's allOf has one in its place that evaluates as much. */
+  /**
+   * Whether, for each part of the writer's `allOf`, the reader's part at the same index evaluates
+   * at least the same properties.
+   */
   #keepsParts(reader: JsonNode, writer: JsonNode): boolean {
     return [...(writer.inner.get('allOf') ?? NONE)].every(([place, part]) =>
       this.#evaluatesAllOf(reader.inner.get('allOf')?.get(place), part),
     )
   }
 
-  /** Whether no property that the writer's part evaluates is left unevaluated by the reader's. */
+  /**
+   * Whether the reader's part evaluates every property that the writer's part does, in the sense of
+   * `unevaluatedProperties`.
+   */
   #evaluatesAllOf(reader: JsonNode | undefined, writer: JsonNode): boolean {
     if (reader === undefined) return false
     const names = [...(writer.inner.get('properties')?.keys() ?? [])]
@@ -181,7 +213,10 @@ class JsonComparer {
     )
   }
 
-  /** The values that `keyword` covers for the writer fall to `unevaluated` for a reader without it. */
+  /**
+   * Compares the subschemas of `additionalProperties` or `items`. If the reader lacks that keyword,
+   * the writer's values fall to its `unevaluated` keyword.
+   */
   #rest(reader: Rules, writer: Rules, keyword: string, unevaluated: string): Problem[] {
     const written = single(writer, keyword)
     return this.nodes(single(reader, keyword) ?? (written && single(reader, unevaluated)), written)
@@ -207,7 +242,8 @@ class JsonComparer {
     if ((own === undefined) === (written === undefined)) return this.nodes(own, written)
     const patterned = this.#patterned(name, writer)
     if (patterned === undefined) return cannotJudge('a property beside patternProperties')
-    // Both sides have the same patterns, and a matching one takes the place of additionalProperties.
+    // Both sides have the same patterns here, and a matching one takes the place of
+    // `additionalProperties`.
     const byPattern = this.#comparison.anyOf(patterned, (each) => this.nodes(own, each))
     const [ownRest, writtenRest] = [reader, writer].map((each) =>
       single(each, 'additionalProperties'),
@@ -222,7 +258,10 @@ class JsonComparer {
     )
   }
 
-  /** The schemas whose pattern matches a name; undefined if a pattern cannot be run in linear time. */
+  /**
+   * Returns the `patternProperties` schemas whose pattern matches a name, or undefined if a pattern
+   * cannot be run in linear time.
+   */
   #patterned(name: string, rules: Rules): JsonNode[] | undefined {
     const found: JsonNode[] = []
     for (const [pattern, node] of inner(rules, 'patternProperties')) {
@@ -252,7 +291,7 @@ class JsonComparer {
         [...ours].every(([name, each]) => this.#isSame(each, theirs.get(name)))
       )
     }
-    // A dynamic reference may lead anywhere in the schema.
+    // A dynamic reference may lead anywhere in the schema, so the whole schemas must be equal.
     const [reader, writer] = this.#roots
     if (keyword.endsWith('Ref') && !(this.#isEqual(reader, writer) && this.#isSame(reader, writer)))
       return false

@@ -1,12 +1,21 @@
+/**
+ * A part of the compatibility check of JSON Schema, which finds the branches of a `oneOf` that
+ * overlap in the reader's schema but did not in the writer's. It works on shapes
+ * (schema-types/json/shape.ts): combinations of parts, or `Rules`, which are the keywords for one
+ * type.
+ */
 import { type Json, JsonNumber } from '../json-tree.ts'
 import { SchemaLimitError, StepBudget } from '../limits.ts'
 import { type JsonNode, memberOf } from './parse.ts'
 import { inner, requiredOf, type Rules, type Shape, shapeOf, single } from './shape.ts'
 import { valueKey } from './values.ts'
 
-/** Values below this depth are assumed to tell branches apart, which also ends the search in recursive schemas. */
+/**
+ * The deepest level that is searched. Deeper values are assumed to distinguish branches, which also
+ * ends the search in recursive schemas.
+ */
 const MAX_DEPTH = 4
-/** These keywords have schemas for the values inside a value. */
+/** The keywords whose subschemas describe the members or items of a value. */
 const NESTED = [
   'additionalItems',
   'additionalProperties',
@@ -16,7 +25,10 @@ const NESTED = [
   'properties',
   'propertyNames',
 ]
-/** Branches that differ in one of these keywords are assumed to exclude each other. */
+/**
+ * The keywords that are not analysed. Branches that differ in one of them are assumed to exclude
+ * each other.
+ */
 const OPAQUE = [
   'contains',
   'dependencies',
@@ -46,14 +58,22 @@ export interface BranchPair {
 }
 
 /**
- * A value that matches two branches of a `oneOf` is invalid, so a wider branch can break the records of another. This class finds
- * the branches that have lost all that told them from another. In doubt it assumes that branches exclude each other.
+ * Finds new overlaps between the branches of a `oneOf`. A value that matches two branches is
+ * invalid, so widening one branch can break the records of another. Only branches that have lost
+ * everything that distinguished them are reported. In doubt, branches are assumed to exclude each
+ * other.
  */
 export class Overlaps {
-  /** The search has a budget of its own, because it is quadratic and must not make a wide union too large to register. */
+  /**
+   * The search has its own work budget, because it is quadratic and must not make a wide union too
+   * large to register.
+   */
   readonly #budget = new StepBudget()
 
-  /** Pairs each of the writer's branches with a reader's that has grown into it, if there is one. */
+  /**
+   * For each of the writer's branches, finds a reader's branch that overlaps it although its
+   * counterpart in the writer did not. Returns those pairs.
+   */
   newIn(pairs: readonly BranchPair[]): BranchPair[] {
     const found: BranchPair[] = []
     try {
@@ -73,6 +93,7 @@ export class Overlaps {
     return found
   }
 
+  /** Whether no value matches both shapes, as far as these rules can tell or assume. */
   #areApart(a: Shape, b: Shape, depth = 0): boolean {
     this.#budget.spend()
     if (a.kind === 'all') return a.parts.some((part) => this.#areApart(part, b, depth))
@@ -93,7 +114,7 @@ export class Overlaps {
     )
   }
 
-  /** Whether one side needs a size or a property that the other does not allow. */
+  /** Whether `needing` requires a size or a property that `allowing` forbids. */
   #excludes(needing: Rules, allowing: Rules): boolean {
     const isAbove = ([lower, upper]: readonly [string, string]): boolean => {
       const [min, max] = [needing.keywords.get(lower), allowing.keywords.get(upper)]
@@ -124,9 +145,10 @@ export class Overlaps {
       this.#budget.spend(names.size)
       return [...names].some((name) => {
         const [own, other] = [a, b].map((rules) => schemaAt(rules, keyword, name))
-        // What both sides forbid does not tell them apart.
+        // A member that both sides forbid does not distinguish them.
         if (own?.json === false && other?.json === false) return false
-        // Whether a closed object excludes another depends on the required properties.
+        // Whether a closed object excludes another depends on the required properties, which
+        // `#excludes` checks.
         if (keyword === 'additionalProperties' && (own?.json === false || other?.json === false))
           return false
         return depth > MAX_DEPTH || this.#areApart(shapeOf(own), shapeOf(other), depth)
@@ -134,7 +156,10 @@ export class Overlaps {
     })
   }
 
-  /** Whether the type and the bounds of one side allow none of the values that the other lists. A format is assumed to allow none. */
+  /**
+   * Whether the type and bounds of `rules` allow none of the values that `listing` has in `enum` or
+   * `const`. A format is assumed to allow none.
+   */
   #refusesValues(rules: Rules, listing: Rules): boolean {
     const isRefused = (value: Json): boolean => {
       const key = valueKey(value, this.#budget)
@@ -155,7 +180,10 @@ export class Overlaps {
   }
 }
 
-/** The schema of a property, a pattern or a position. The positions after a tuple, and those of a list, all have the same one. */
+/**
+ * Returns the subschema of a property, a pattern or a list position. The positions after a tuple,
+ * and all those of a plain list, share one.
+ */
 function schemaAt(rules: Rules, keyword: string, name: string): JsonNode | undefined {
   const isPosition = keyword === 'items' || keyword === 'prefixItems'
   return (
@@ -170,7 +198,7 @@ function allowedValues({ keywords }: Rules): readonly Json[] | undefined {
   return Array.isArray(values) ? values : undefined
 }
 
-/** The narrowest bounds that allow a number or a string. */
+/** Returns the narrowest bounds that allow a number or a string, as keywords. */
 function boundsOf(value: Json): ReadonlyMap<string, Json> {
   const bounds = new Map<string, Json>()
   if (value instanceof JsonNumber) return bounds.set('minimum', value).set('maximum', value)
@@ -179,7 +207,10 @@ function boundsOf(value: Json): ReadonlyMap<string, Json> {
   return bounds.set('minLength', length).set('maxLength', length)
 }
 
-/** A format is only an annotation, but many validators check that of a string. */
+/**
+ * Returns the format of a string schema. A format is only an annotation, but many validators check
+ * it.
+ */
 function formatsOf({ node, type }: Rules): Json[] | undefined {
   const format = type === 'string' ? memberOf(node.json, 'format') : undefined
   return format === undefined ? undefined : [format]
@@ -195,7 +226,7 @@ function typeOf(value: Json): string {
   return Array.isArray(value) ? 'array' : typeof value
 }
 
-/** Undefined stands for everything. */
+/** Whether two sets of values have none in common. Undefined stands for the set of all values. */
 function areDisjoint(a: readonly Json[] | undefined, b: readonly Json[] | undefined): boolean {
   if (a === undefined || b === undefined) return false
   const known = new Set(a)

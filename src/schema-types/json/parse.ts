@@ -11,27 +11,36 @@ const WITH_SCHEMAS = new Set(
     ' ',
   ),
 )
-/** The keywords that have schemas by name. */
+/** The keywords whose value is an object of schemas, by name. */
 const WITH_NAMED_SCHEMAS = new Set(
   '$defs definitions dependencies dependentSchemas patternProperties properties'.split(' '),
 )
-/** The base of documents that have no absolute `$id`. */
+/** The base URL of documents that have no absolute `$id`. */
 const BASE = 'schema:/'
 const META_SCHEMA = /^https?:\/\/json-schema\.org\/draft/
 
-/** A schema, or a schema inside one. */
+/** A parsed JSON Schema, or one of its subschemas. */
 export interface JsonNode {
   readonly json: Json
   readonly draft: JsonDraft
-  /** The URL that its `$ref` is relative to. */
+  /** The URL against which its `$ref` is resolved. */
   readonly base: string
-  /** The schemas inside it by keyword, and then by name or index. A single one has the empty name. */
+  /**
+   * Its subschemas by keyword, and then by name or index. A keyword's single subschema has the
+   * empty name.
+   */
   readonly inner: Map<string, ReadonlyMap<string, JsonNode>>
-  /** What its `$ref` names; undefined for the schema of a draft itself. */
+  /**
+   * The schema that its `$ref` points to. Undefined if it has none, or refers to the meta-schema of
+   * a draft.
+   */
   target?: JsonNode | undefined
 }
 
-/** Parses a schema, and resolves each `$ref` within it and its references. Nothing is fetched. Throws InvalidInputError. */
+/**
+ * Parses a JSON Schema, and resolves each `$ref` within it and its referenced schemas. Nothing is
+ * fetched. Throws InvalidInputError.
+ */
 export function parseJsonSchema(text: string, referenced: Schema['references']): JsonNode {
   const documents = new Documents()
   for (const { name, schema } of referenced) documents.add(name, schema.text)
@@ -40,6 +49,10 @@ export function parseJsonSchema(text: string, referenced: Schema['references']):
   return root
 }
 
+/**
+ * A schema and its referenced schemas, indexed by reference name and by URL so that each `$ref` can
+ * be resolved.
+ */
 class Documents {
   readonly #byName = new Map<string, JsonNode>()
   readonly #byUrl = new Map<string, JsonNode>()
@@ -57,7 +70,8 @@ class Documents {
   link(base: string): void {
     for (const [name, node] of this.#byName)
       if (!this.#byUrl.has(urlOf(name, base))) this.#byUrl.set(urlOf(name, base), node)
-    // The loop also gets to the nodes that a pointer finds under an unknown keyword.
+    // The loop also visits the nodes that are added meanwhile, when a pointer leads below an
+    // unknown keyword.
     for (const node of this.#nodes.values()) {
       const ref = memberOf(node.json, '$ref')
       if (typeof ref !== 'string') continue
@@ -79,7 +93,8 @@ class Documents {
     checkLevel(level)
     const id = memberOf(json, draft === 'draft-04' ? 'id' : '$id')
     const [path = '', fragment] = typeof id === 'string' ? id.split('#') : []
-    // Versions of one schema often share an `$id`. A document that has this one already keeps it.
+    // Versions of one schema often share an `$id`. The first document keeps it, and a later one
+    // gets a unique URL.
     const url = urlOf(path, outer)
     const base =
       path !== '' && level === 0 && this.#byUrl.has(url) ? `${url}?${this.#nodes.size}` : url

@@ -9,11 +9,19 @@ import type { ParsedSchema } from '../schema-type.ts'
 import { compareJson } from './compare.ts'
 import { type JsonNode, parseJsonSchema } from './parse.ts'
 
-/** The library would compare all pairs of an enum's values, and a repeated one does no harm. */
+/**
+ * The validators that check schemas against the meta-schema of each draft. They ignore
+ * `uniqueItems`, because Ajv would compare all pairs of an enum's values, and a repeated one does
+ * no harm.
+ */
 const validators = memoized(async (draft: JsonDraft) =>
   (await validatorOf(draft)).removeKeyword('uniqueItems'),
 )
 
+/**
+ * Parses a JSON Schema, and returns it with the operations that a schema registry needs. Throws
+ * InvalidInputError.
+ */
 export function jsonSchema(
   { text }: Schema,
   referenced: Schema['references'],
@@ -28,7 +36,10 @@ export function jsonSchema(
   }
 }
 
-/** Java keeps the digits of a decimal but not its notation, so 1e-07 is 1E-7, and 1.0 is not 1. */
+/**
+ * Returns one spelling for the numbers that Java treats as equal. It keeps the digits of a decimal
+ * but not its notation, so 1e-07 equals 1E-7, and 1.0 differs from 1.
+ */
 function numberKey(text: string): string {
   const decimal = parseDecimal(text)
   return decimal?.sign === 0 ? text.replace(/^-/, '') : JSON.stringify(decimal)

@@ -1,3 +1,8 @@
+/**
+ * Converts a parsed JSON Schema to its shape, the form in which the compatibility check compares it
+ * (schema-types/json/compare.ts). `$ref`, `allOf`, `anyOf`, `oneOf` and lists of types become
+ * combinations of parts, and the remaining keywords become `Rules`, one set for each type.
+ */
 import type { Json } from '../json-tree.ts'
 import { type JsonNode, memberOf } from './parse.ts'
 
@@ -11,11 +16,12 @@ const OF_TYPE = new Map<Json | undefined, readonly string[]>([
   ['object', 'properties additionalProperties required minProperties maxProperties'.split(' ')],
 ])
 const TYPED = new Set([...OF_TYPE.values()].flat())
-/** Older drafts ignore these keywords, so they change their meaning with the draft. */
+/** The keywords that older drafts ignore, and whose meaning therefore depends on the draft. */
 export const NEWER =
   'dependentRequired dependentSchemas maxContains minContains prefixItems unevaluatedItems unevaluatedProperties $dynamicRef $recursiveRef'.split(
     ' ',
   )
+/** The keywords for which the compatibility check has no rule of its own. See `Rules.unjudged`. */
 const UNJUDGED = new Set([
   ...NEWER,
   ...'additionalItems contains dependencies else if not patternProperties propertyNames then'.split(
@@ -23,20 +29,25 @@ const UNJUDGED = new Set([
   ),
 ])
 const COMBINING = ['$ref', 'allOf', 'anyOf', 'oneOf']
-/** All other keywords are annotations. */
+/** The keywords that affect validation. All others are annotations. */
 export const VALIDATING = new Set(['type', 'enum', 'const', ...COMBINING, ...TYPED, ...UNJUDGED])
 
-/** The keywords of a schema that apply to one of its types, or to all if it names none. */
+/**
+ * The keywords of a schema that apply to one of its types, or to all values if it names no type.
+ */
 export interface Rules {
   readonly kind: 'rules'
   readonly node: JsonNode
   readonly type: Json | undefined
   readonly keywords: ReadonlyMap<string, Json>
-  /** The keywords that both sides must have, with the same structure. */
+  /**
+   * The keywords that the check has no rule for. The reader and the writer must both have them,
+   * with the same structure.
+   */
   readonly unjudged: readonly string[]
 }
 
-/** The values that a schema accepts. `anyOf` without parts accepts none. */
+/** The set of values that a schema accepts. An `anyOf` without parts accepts none. */
 export type Shape =
   | Rules
   | { readonly kind: 'all' | 'anyOf' | 'oneOf'; readonly parts: readonly Shape[] }
@@ -54,7 +65,8 @@ export function shapeOf(node: JsonNode | undefined): Shape {
   if (node === undefined) return EVERYTHING
   let shape = shapes.get(node)
   if (shape === undefined) {
-    // A schema that refers to itself outside of any property or item meets this one.
+    // This placeholder ends the recursion if the schema refers to itself outside of any property or
+    // item.
     shapes.set(node, { ...EVERYTHING, node, unjudged: COMBINING })
     shapes.set(node, (shape = newShape(node)))
   }
@@ -89,7 +101,8 @@ function rulesOf(node: JsonNode, type: Json | undefined): Rules {
     const isForeign =
       type !== undefined && TYPED.has(keyword) && !OF_TYPE.get(type)?.includes(keyword)
     if (value === undefined || keyword === 'type' || isForeign) continue
-    // What counts as unevaluated depends on the combined schemas.
+    // A combining keyword is normally expressed by the shape. It is also kept as a keyword if there
+    // is `unevaluated…`, whose meaning depends on it.
     const isCombining = COMBINING.includes(keyword)
     if (isCombining && !isClosed && (keyword !== '$ref' || node.target !== undefined)) continue
     if (isCombining || UNJUDGED.has(keyword) || (keyword === 'items' && Array.isArray(value)))
@@ -99,10 +112,12 @@ function rulesOf(node: JsonNode, type: Json | undefined): Rules {
   return { kind: 'rules', node, type, keywords, unjudged }
 }
 
+/** Returns the subschemas of a keyword by name or index, if the keyword belongs to these rules. */
 export function inner({ node, keywords }: Rules, keyword: string): ReadonlyMap<string, JsonNode> {
   return (keywords.has(keyword) ? node.inner.get(keyword) : undefined) ?? NONE
 }
 
+/** Returns the subschema of a keyword that has only one, such as `additionalProperties`. */
 export function single(rules: Rules, keyword: string): JsonNode | undefined {
   return inner(rules, keyword).get('')
 }

@@ -1,3 +1,7 @@
+/**
+ * The part of the compatibility check of JSON Schema that compares the keywords with plain values,
+ * such as `minimum`, `enum` and `pattern`.
+ */
 import { compareDecimals, type Decimal, parseDecimal } from '../../base/text/decimal-order.ts'
 import { type Problem, problem } from '../comparison.ts'
 import { type Json, JsonNumber, printJson, sortedJson } from '../json-tree.ts'
@@ -6,9 +10,13 @@ import type { StepBudget } from '../limits.ts'
 type Keywords = ReadonlyMap<string, Json>
 
 const BOUND = /^(?:exclusive)?(min|max)(?:imum|Length|Items|Properties)$/i
+/** The number of printed characters that count as one step of the work budget. */
 const CHARS_PER_STEP = 16
 
-/** Compares the keywords that have no schema inside them. Each that the reader has needs the writer's, at least as strict. */
+/**
+ * Compares the keywords that have no subschema. For each one that the reader has, the writer must
+ * have it too, and at least as strict.
+ */
 export function compareValues(reader: Keywords, writer: Keywords, budget: StepBudget): Problem[] {
   return [...reader.keys()].flatMap((keyword) => {
     const [own, other] = [valueOf(reader, keyword), valueOf(writer, keyword)]
@@ -18,7 +26,10 @@ export function compareValues(reader: Keywords, writer: Keywords, budget: StepBu
   })
 }
 
-/** In draft 4, an exclusive bound is a flag beside the bound. */
+/**
+ * Returns a keyword's value. In draft 4 an exclusive bound is a flag beside the bound, which is
+ * converted to the later form.
+ */
 function valueOf(keywords: Keywords, keyword: string): Json | undefined {
   const value = keywords.get(keyword)
   if (typeof value !== 'boolean' || !keyword.startsWith('exclusive')) return value
@@ -54,13 +65,14 @@ function isLooser(
 
 function divides(a: Decimal, b: Decimal, budget: StepBudget): boolean {
   const shift = b.exponent - b.digits.length - (a.exponent - a.digits.length)
-  // The digits end in no zero, so a finer number is no multiple.
+  // The digits have no trailing zeros, so a number with finer digits than the divisor is no
+  // multiple of it.
   if (a.sign === 0 || !(shift >= 0)) return false
   budget.spend(shift)
   return (BigInt(b.digits) * 10n ** BigInt(shift)) % BigInt(a.digits) === 0n
 }
 
-/** A text that equal values share, such as 1 and 1.0. */
+/** Returns a text that is the same for equal JSON values, such as 1 and 1.0. */
 export function valueKey(value: Json | undefined, budget: StepBudget): string {
   if (value === undefined) return ''
   const key = printJson(sortedJson(value), (text) => {

@@ -12,13 +12,19 @@ import {
 } from './model.ts'
 import { optionText } from './option-text.ts'
 
-/** A file with its messages by their names within the package. */
+/**
+ * A `.proto` file whose type names are resolved, with its messages by their names within the
+ * package.
+ */
 export interface LinkedFile {
   readonly file: ProtoFile
   readonly messages: ReadonlyMap<string, Definition>
 }
 
-/** Confluent's rules for Protobuf. Groups, extensions and the features of editions must stay as they are. */
+/**
+ * Checks by Confluent's rules for Protobuf whether `reader` can read data that was written with
+ * `writer`. Any change to a group, an extension or a feature of an edition counts as incompatible.
+ */
 export function compareProtobuf(
   reader: LinkedFile,
   writer: LinkedFile,
@@ -74,7 +80,7 @@ function compareMessages(own: Definition, written: Definition, comparison: Compa
     own,
     written,
   ]
-  // A built-in message is known only by its name.
+  // A message from a built-in import is known only by its name.
   if (!reader || !writer || !ownFile || !writtenFile)
     return own.fullName === written.fullName
       ? []
@@ -105,7 +111,10 @@ function compareMessages(own: Definition, written: Definition, comparison: Compa
   })
 }
 
-/** A oneof keeps only one value, so it cannot take fields that a writer may set together. */
+/**
+ * Finds the reader's oneofs that join fields which the writer may set together. A oneof would keep
+ * only one of those values.
+ */
 function joinedFields(reader: Message, written: ReadonlyMap<number, Field>): Problem[] {
   return [...Map.groupBy(reader.fields, ({ oneof }) => oneof?.name)].flatMap(([name, fields]) => {
     const existing = fields.flatMap(({ number }) => written.get(number) ?? [])
@@ -138,7 +147,10 @@ function compareFields(reader: Field, writer: Field, comparison: Comparison): Pr
   return problem(`the field is ${reader.label} for the reader and ${writer.label} for the writer`)
 }
 
-/** Fields of one kind read each other's values. */
+/**
+ * Returns a key that is equal for field types that can read each other's values. An enum counts as
+ * `int32`.
+ */
 function kindOf(field: Field): string | undefined {
   const { name, definition } = field.type
   return definition?.kind === 'message'

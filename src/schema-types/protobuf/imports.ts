@@ -1,16 +1,21 @@
+/**
+ * The `.proto` files that a schema may import without listing them as references: Google's
+ * well-known and common types, and Confluent's. Those that protobufjs lacks are generated here from
+ * short lists of their fields.
+ */
 import type protobuf from 'protobufjs'
 
-/** Connect's decimal: its `value` is the unscaled integer. */
+/** The full name of Kafka Connect's decimal, whose `value` is the unscaled integer. */
 export const CONFLUENT_DECIMAL = '.confluent.type.Decimal'
 
-/** The fields of a message, numbered from 1. */
+/** Declares the fields of a message, numbered from 1. */
 const fields = (...list: string[]): string =>
   list.map((field, i) => `${field} = ${i + 1};`).join(' ')
 const message = (name: string, ...list: string[]): string =>
   `message ${name} { ${fields(...list)} }`
 const all = (type: string, names: string): string[] =>
   names.split(' ').map((name) => `${type} ${name}`)
-/** The values of an enum, numbered from 0. */
+/** Declares an enum, whose values are numbered from 0. */
 const enumOf = (name: string, values: string): string =>
   `enum ${name} { ${values
     .split(' ')
@@ -18,7 +23,7 @@ const enumOf = (name: string, values: string): string =>
     .join(' ')} }`
 const importOf = (name: string): string => `import "google/protobuf/${name}.proto";`
 
-/** The files of `google/type/`, written from the lists of their fields. */
+/** The declarations of the files in `google/type/`, by their base names. */
 const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   calendar_period: enumOf(
     'CalendarPeriod',
@@ -67,7 +72,10 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   timeofday: message('TimeOfDay', ...all('int32', 'hours minutes seconds nanos')),
 }
 
-/** The options in which Connect keeps docs, tags and the precision of decimals. */
+/**
+ * The text of `confluent/meta.proto`: the options in which Connect keeps docs, tags and the
+ * precision of decimals.
+ */
 const META = [
   `package confluent; ${importOf('descriptor')}`,
   message('Meta', 'string doc', 'map<string, string> params', 'repeated string tags'),
@@ -97,7 +105,7 @@ const TEXTS: ReadonlyMap<string, string> = new Map([
   ['confluent/meta.proto', META],
 ])
 
-/** The files of `google/protobuf/` that the library has, but does not load by itself. */
+/** The files of `google/protobuf/` that protobufjs ships, but does not load by itself. */
 const SHIPPED: ReadonlyMap<string, () => Promise<{ default: unknown }>> = new Map([
   [
     'google/protobuf/api.proto',
@@ -119,8 +127,11 @@ const SHIPPED: ReadonlyMap<string, () => Promise<{ default: unknown }>> = new Ma
 ])
 
 /**
- * A file that Confluent's serializers take for granted, so that a registry never lists it among the references of a schema.
- * @returns its text, or its types as the library describes them; undefined for another file
+ * Looks up a file that Confluent's serializers take for granted, so that a registry never lists it
+ * among a schema's references.
+ *
+ * @returns The file's text, or its types in the JSON form of protobufjs. Undefined if the file is
+ * not built in.
  */
 export async function builtInImport(
   path: string,

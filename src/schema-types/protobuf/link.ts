@@ -11,12 +11,18 @@ import {
 } from './model.ts'
 import { Namespace } from './names.ts'
 
-/** Resolves the names of types as a compiler does, and checks the messages. Its methods throw InvalidInputError. */
+/**
+ * Resolves the type names in parsed `.proto` files as protoc does, and checks their messages. Its
+ * methods throw InvalidInputError.
+ */
 export class Linker {
   readonly #root = new Namespace<Definition>()
   readonly #budget = new StepBudget()
 
-  /** A built-in type gives way to a file's own, because some clients register the well-known imports too. */
+  /**
+   * Adds a type. A file's own definition replaces a built-in one, because some clients register the
+   * well-known imports too.
+   */
   define(definition: Definition): void {
     const { fullName, file } = definition
     const namespace = this.#namespace(fullName)
@@ -26,10 +32,14 @@ export class Linker {
   }
 
   /**
-   * Adds a file after those that it imports.
-   * @param visible the files whose types it may use
-   * @param missing the imports that were not found, for the error about an unknown type
-   * @returns its messages by their names within the package
+   * Defines the types of a file, and sets the `definition` of each type that it uses. Call it after
+   * linking the files that it imports.
+   *
+   * @param visible The files whose types it may use.
+   *
+   * @param missing The imports that were not found, for the error about an unknown type.
+   *
+   * @returns The file's messages, by their names within the package.
    */
   link(
     file: ProtoFile,
@@ -96,7 +106,8 @@ export class Linker {
 
   #namespace(fullName: string): Namespace<Definition> {
     const names = checkedName(fullName).split('.').slice(1)
-    // The package and the messages may each have all levels.
+    // The limit on nesting applies to the package and to the messages separately, so a full name
+    // may have twice as many parts.
     checkLevel(names.length / 2)
     return names.reduce((outer, name) => outer.inner(name), this.#root)
   }

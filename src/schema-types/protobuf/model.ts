@@ -1,9 +1,15 @@
-/** A `.proto` file as it was written. protobufjs's own model loses labels and the order of nested messages, and cannot be printed. */
+/**
+ * The syntax tree of a `.proto` file, as it was written. protobufjs's own model loses labels and
+ * the order of nested messages, and cannot be printed.
+ */
 
 export const MAX_FIELD_NUMBER = 2 ** 29 - 1
 export const MAX_ENUM_NUMBER = 2 ** 31 - 1
 
-/** The scalar types, each with the name of the group within which a field may change its type. */
+/**
+ * The scalar types, each mapped to its group of compatible types. A field may change its type
+ * within that group.
+ */
 export const SCALARS: ReadonlyMap<string, string> = new Map(
   [
     'int32 int64 uint32 uint64 bool',
@@ -16,7 +22,7 @@ export const SCALARS: ReadonlyMap<string, string> = new Map(
   ].flatMap((group) => group.split(' ').map((type) => [type, group] as const)),
 )
 
-/** A literal as it is printed, a list, or a message. */
+/** The value of an option: a literal as it is printed, a list, or a message. */
 export type OptionValue = string | OptionValue[] | { readonly members: Option[] }
 
 export interface Option {
@@ -29,7 +35,7 @@ export interface Element {
   readonly options: Option[]
 }
 
-/** Both ends are included. */
+/** A range of field or enum numbers. Both ends are included. */
 export type Range = readonly [first: number, last: number]
 
 export interface Reservations {
@@ -37,21 +43,21 @@ export interface Reservations {
   readonly reservedNames: string[]
 }
 
-/** What the name of a type stands for. */
+/** The message or enum that a type name refers to. */
 export interface Definition {
   readonly kind: 'message' | 'enum'
-  /** With a leading dot. */
+  /** The name with its package and a leading dot. */
   readonly fullName: string
-  /** Without the package. */
+  /** The name without the package. */
   readonly localName: string
-  /** Undefined for an enum, and for a message of a built-in import. */
+  /** The message's declaration. Undefined for an enum, and for a message of a built-in import. */
   readonly message?: Message | undefined
   readonly file?: ProtoFile | undefined
 }
 
 export interface TypeUse {
   readonly name: string
-  /** Linking sets it, unless the type is a scalar. */
+  /** The type that the name refers to. Linking sets it, unless the type is a scalar. */
   definition?: Definition
 }
 
@@ -60,7 +66,10 @@ export interface Field extends Element {
   readonly type: TypeUse
   readonly number: number
   readonly oneof?: Element | undefined
-  /** The message that the field itself declares. It is also among the nested messages, where its position counts. */
+  /**
+   * The message that a map or group field declares implicitly. It is also listed among the nested
+   * messages, where it takes a position in the message indexes.
+   */
   readonly declares?: { readonly kind: 'map' | 'group'; readonly message: Message } | undefined
 }
 
@@ -85,7 +94,7 @@ export interface Method extends Element {
   readonly response: TypeUse & { readonly isStream: boolean }
 }
 
-/** Its name is its package. */
+/** A whole file. Its `name` is its package. */
 export interface ProtoFile extends Scope {
   /** `proto2`, `proto3`, or an edition such as `2023`. */
   readonly syntax: string
@@ -107,7 +116,7 @@ export function jsonName(field: string): string {
   return field.replace(/_+(.?)/g, (_, letter: string) => letter.toUpperCase())
 }
 
-/** The name that a compiler gives to the entries of a map. */
+/** Returns the name that protoc gives to the entry message of a map field. */
 export function entryName(field: string): string {
   return `${jsonName(`_${field}`)}Entry`
 }

@@ -1,4 +1,7 @@
-/** A package, a message or an enum, with the names inside it. The root has no outer namespace. */
+/**
+ * A node in the tree of Protobuf's scopes, in which type names are resolved. It stands for a
+ * package, a message or an enum. The root has no outer namespace.
+ */
 export class Namespace<T> {
   definition: T | undefined
   readonly #inner = new Map<string, Namespace<T>>()
@@ -8,7 +11,7 @@ export class Namespace<T> {
     this.#outer = outer
   }
 
-  /** The namespace of that name inside this one. It is added if it is missing. */
+  /** Returns the namespace of that name inside this one, and adds it if it is missing. */
   inner(name: string): Namespace<T> {
     const namespace = this.#inner.get(name) ?? new Namespace<T>(this)
     this.#inner.set(name, namespace)
@@ -16,8 +19,9 @@ export class Namespace<T> {
   }
 
   /**
-   * What the name of a type means here. As in protoc, the search goes outwards, never into another
-   * message, and past the types of files that are not imported.
+   * Resolves a type name that is used in this namespace. As in protoc, the search goes outwards,
+   * never into another message, and skips the types of files that are not imported, for which
+   * `isVisible` is false.
    */
   find(name: string, isVisible: (definition: T) => boolean): T | undefined {
     const outer = this.#outer

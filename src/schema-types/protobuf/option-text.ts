@@ -1,3 +1,4 @@
+/** Prints and normalizes the options of a `.proto` file, for its canonical text. */
 import { checkLevel } from '../limits.ts'
 import type { Option, OptionValue } from './model.ts'
 
@@ -11,16 +12,19 @@ function valueText(value: OptionValue): string {
   return `{${value.members.map((each) => `${each.name}: ${valueText(each.value)}`).join(', ')}}`
 }
 
-/** The first part of a name such as `(shop.rule).least`, and the rest. */
+/** Splits an option name such as `(shop.rule).least` into its first part and the rest. */
 export function splitName(name: string): readonly [first: string, rest: string] {
   const [, first = '', rest = ''] = /^([([].*?[)\]]|\w+)\.?(.*)$/.exec(name) ?? []
   return [first, rest]
 }
 
-/** One spelling for equal options: dotted names become messages, repeated members become lists, and names and map entries are sorted. */
+/**
+ * Rewrites options so that equal ones have one spelling: dotted names become messages, repeated
+ * members become lists, and names and map entries are sorted.
+ */
 export function normalizedOptions(options: readonly Option[], level = 0): Option[] {
   checkLevel(level)
-  // Parsers expect the features of an edition with dotted names.
+  // The features of an edition keep their dotted names, because parsers expect those.
   const split = (name: string): readonly [string, string] =>
     level === 0 && name.startsWith('features.') ? [name, ''] : splitName(name)
   const byName = Map.groupBy(options, ({ name }) =>

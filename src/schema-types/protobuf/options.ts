@@ -1,9 +1,13 @@
+/**
+ * Converts options between their form in a parsed `.proto` file and their form in a descriptor,
+ * where they are fields of messages such as `FieldOptions`.
+ */
 import type protobuf from 'protobufjs'
 import type { Option, OptionValue } from './model.ts'
 import { membersIn, splitName } from './option-text.ts'
 import { integerOf, quoted, unquoted } from './tokens.ts'
 
-/** A message as protobufjs converts it. */
+/** A message as a plain object, as `toObject` and `fromObject` of protobufjs use it. */
 export type PlainMessage = Record<string, unknown>
 
 const NOT_FINITE = new Map([
@@ -12,7 +16,7 @@ const NOT_FINITE = new Map([
   ['nan', NaN],
 ])
 
-/** The options that a descriptor has in a message such as `FieldOptions`. */
+/** Returns the options that a descriptor has in a message such as `FieldOptions`. */
 export function readOptions(type: protobuf.Type, plain: PlainMessage = {}): Option[] {
   return membersOf(type, plain, '(', ')').flatMap(({ name, value }): Option[] => {
     if (Array.isArray(value)) return value.map((each) => ({ name, value: each }))
@@ -54,8 +58,11 @@ function literalOf(type: string, value: unknown): string {
 }
 
 /**
- * The reverse of {@link readOptions}. An option that no file defines is left out, since it has no number.
- * @param scope the full name of the package or message in which the names of extensions are looked up
+ * Converts options to such a message, which is the reverse of {@link readOptions}. An option that
+ * no file defines is left out, since it has no field number.
+ *
+ * @param scope The full name of the package or message in which the names of extensions are looked
+ * up.
  */
 export function writeOptions(
   type: protobuf.Type,
@@ -115,7 +122,10 @@ function messageOf({ resolvedType }: protobuf.Field): protobuf.Type | undefined 
   return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : undefined
 }
 
-/** The names of its members come from a schema, so it inherits none. */
+/**
+ * Returns an object without a prototype, because the names of its members come from a schema and
+ * may be any.
+ */
 function newPlain(): PlainMessage {
   return Object.create(null) as PlainMessage
 }

@@ -20,7 +20,10 @@ import { quoted, Tokens } from './tokens.ts'
 
 const LITERAL = /^(?:[a-z_]\w*|0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?f?)$/i
 
-/** Parses the grammar of proto2, proto3 and editions. `link.ts` checks names and numbers. Throws InvalidInputError. */
+/**
+ * Parses a `.proto` text in the grammar of proto2, proto3 or editions. Type names and field numbers
+ * are checked later, by schema-types/protobuf/link.ts. Throws InvalidInputError.
+ */
 export function parseProto(text: string): ProtoFile {
   return new ProtoParser(text).file()
 }
@@ -67,7 +70,10 @@ class ProtoParser extends Tokens {
     throw new InvalidInputError(`the ${keyword} ${syntax} is unknown`)
   }
 
-  /** Takes an option or an empty statement, which every block may have. */
+  /**
+   * Parses an option or an empty statement, which every block may have. Returns false if there is
+   * neither.
+   */
   #common({ options }: Pick<Element, 'options'>): boolean {
     if (!this.take('option')) return this.take(';') !== undefined
     options.push(this.#option())
@@ -99,7 +105,7 @@ class ProtoParser extends Tokens {
       else if (this.take('extensions')) {
         const ranges = this.#list(() => this.#range(1, MAX_FIELD_NUMBER))
         const options = this.#inlineOptions()
-        // The options are repeated for each range.
+        // The options count against the work budget, because they are repeated for each range.
         this.#budget.spend(ranges.length * JSON.stringify(options).length)
         for (const range of ranges) message.extensionRanges.push({ range, options })
         this.expect(';')
@@ -230,7 +236,7 @@ class ProtoParser extends Tokens {
     return { name, value: this.expect('=').#value(1) }
   }
 
-  /** The name of an extension stands in brackets. */
+  /** Parses one part of an option's name. The name of an extension stands in the given brackets. */
   #optionName(open: string, close: string): string {
     if (!this.take(open)) return this.name()
     const name = this.dottedName()

@@ -2,12 +2,13 @@ import type { Element, Enum, Message, Scope } from './model.ts'
 import { parseProto } from './parse.ts'
 import { printProto } from './print.ts'
 
-/** The options that decide how a record is written or printed. */
+/** Matches the options that affect how a record is encoded or printed. */
 const NEEDED = /^(?:packed|json_name|map_entry|allow_alias|features(?:\.\w+)?)$/
 
 /**
- * A file with only what records need. The library refuses some spellings of options, services and
- * reservations that protoc and the registry accept. Throws InvalidInputError.
+ * Rewrites a `.proto` text with only what is needed to encode and decode records. This is the
+ * fallback for a file that protobufjs refuses, because it does not know some spellings of options,
+ * services and reservations that protoc and the registry accept. Throws InvalidInputError.
  */
 export function plainProto(text: string): string {
   const file = parseProto(text)

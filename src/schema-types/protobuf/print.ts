@@ -20,18 +20,20 @@ import { normalizedOptions, optionText } from './option-text.ts'
 import { quoted } from './tokens.ts'
 
 /**
- * Prints a file without comments, in the layout of Confluent's registry. Each message keeps its position, because records name their
- * type by it.
+ * Prints a `.proto` file without comments, in the layout of Confluent's registry. Each message
+ * keeps its position, because records identify their type by its index.
  *
- * @param normalize sorts fields, values, imports and options, qualifies types, and writes entries as maps. The file must be linked.
+ * @param normalize Whether to sort fields, values, imports and options, qualify type names, and
+ * write entry messages as maps. The file's type names must then have been resolved by the linker.
  */
 export function printProto(file: ProtoFile, normalize = false): string {
   return new ProtoPrinter(file, normalize).text()
 }
 
 /**
- * A text for comparisons, without the orders that Confluent's printer loses: it puts public imports
- * last, nested messages after maps, and `default` and `json_name` after the other options.
+ * Returns a text for testing whether two files are the same schema. It ignores the orders that
+ * Confluent's printer loses, which puts public imports last, nested messages after maps, and
+ * `default` and `json_name` after the other options.
  */
 export function protoIdentity(file: ProtoFile, normalize: boolean): string {
   const imports = file.imports.toSorted((a, b) =>
@@ -46,7 +48,7 @@ class ProtoPrinter {
   readonly #isIdentity: boolean
   readonly #lines: string[] = []
   #indent = ''
-  /** An empty line is due before the next one. */
+  /** Whether an empty line is due before the next line. */
   #isNewSection = false
 
   constructor(file: ProtoFile, normalize: boolean, isIdentity = false) {
@@ -93,7 +95,8 @@ class ProtoPrinter {
       ),
     )
     const waiting = scope.messages.toReversed()
-    // A map or a group takes a position too, so the messages before that position come before its field.
+    // The implicit message of a map or a group takes a position too, so the messages before that
+    // position must be printed before its field.
     const messagesBefore = (next?: readonly Field[]): void => {
       if (this.#isIdentity && next !== undefined) return
       for (let count = next?.filter(({ declares }) => declares).length ?? Infinity; count > 0;) {
@@ -217,7 +220,10 @@ class ProtoPrinter {
   }
 }
 
-/** A field of written-out entries as a map, if a compiler would make the same entries of that. */
+/**
+ * Rewrites a repeated field of an explicit entry message as a map, if protoc would generate the
+ * same entry message from that map.
+ */
 function asMap(field: Field, nested: Set<Message>): Field {
   const message = field.type.definition?.message
   const isMap =

@@ -4,11 +4,12 @@ import { Namespace } from './names.ts'
 type Defined = protobuf.Type | protobuf.Enum
 
 /**
- * Gives the fields the full names of their types, before the library resolves them. Its own search
- * looks inside nested messages first, and would find a namesake there. A name that protoc would
- * refuse is looked for in all files, and is then left to the library.
+ * Replaces the type name of each field in a protobufjs root by its full name, before the library
+ * resolves them. The library's own search looks inside nested messages first, and could find
+ * another type of the same name there. A name that protoc would refuse is looked for in all files,
+ * and otherwise left to the library.
  *
- * @param filesSeenBy the names of the files whose types a file may use
+ * @param filesSeenBy Returns the names of the files whose types a file may use.
  */
 export function qualifyTypes(
   root: protobuf.Root,
@@ -28,7 +29,7 @@ export function qualifyTypes(
   for (const each of root.nestedArray) visit(each, names)
 
   for (const [field, scope] of uses) {
-    // This is the copy of an extension in the extended message.
+    // Skip the copy of an extension field that protobufjs puts in the extended message.
     if (field.declaringField !== null) continue
     const seen = filesSeenBy(field.filename ?? '')
     const find = (name: string): Defined | undefined =>

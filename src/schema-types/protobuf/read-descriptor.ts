@@ -39,7 +39,7 @@ type Texts =
   | 'inputType'
   | 'outputType'
 
-/** Any message of `descriptor.proto`, with the names of its enum values. */
+/** Any message of `descriptor.proto` as a plain object. Enum values are given by their names. */
 export type Descriptor = { readonly [name in Lists]?: readonly Descriptor[] } & {
   readonly [name in Texts]?: string | undefined
 } & { readonly [name in 'number' | 'oneofIndex' | 'start' | 'end']?: number | undefined } & {
@@ -49,10 +49,13 @@ export type Descriptor = { readonly [name in Lists]?: readonly Descriptor[] } & 
 } & { readonly options?: PlainMessage | undefined }
 
 /**
- * Decodes a `FileDescriptorProto`. The result is not checked, so print it and parse that. Maps stay written out as entries, because Java's
- * deserializer counts the messages of the text, and the sender has counted those of the descriptor.
+ * Decodes a `FileDescriptorProto`, in which form some serializers register a schema. The result is
+ * not checked, so the caller should print it and parse that text. Maps stay explicit entry
+ * messages, because Java's deserializer counts the messages of the text, and the sender has counted
+ * those of the descriptor.
  *
- * @param root has `descriptor.proto`, and the extensions that define custom options
+ * @param root The protobufjs root with `descriptor.proto`, and with the extensions that define
+ * custom options.
  */
 export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
   const fileType = root.lookupType('.google.protobuf.FileDescriptorProto')
@@ -79,7 +82,7 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
     )
     if (given.jsonName !== undefined && given.jsonName !== jsonName(name))
       options.unshift({ name: 'json_name', value: quoted(given.jsonName) })
-    // The default of bytes is escaped already.
+    // The default of a `bytes` field is escaped already.
     if (defaultValue !== undefined) {
       const value =
         type === 'string'
@@ -94,7 +97,7 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
       type === 'group' && syntax === 'proto2'
         ? nested.get(typeName.slice(typeName.lastIndexOf('.') + 1))
         : undefined
-    // A group belongs to one field.
+    // A group's message belongs to one field, so no other may claim it.
     if (group !== undefined) nested.delete(group.name)
     return {
       name,
@@ -165,7 +168,10 @@ export function readDescriptor(bytes: Buffer, root: protobuf.Root): ProtoFile {
   }
 }
 
-/** A message's ranges exclude their end, and an enum's include it. */
+/**
+ * Converts a message's range, which in a descriptor excludes its end. An enum's range includes it,
+ * and needs no conversion.
+ */
 function rangeOf({ start = 0, end = 0 }: Descriptor): Range {
   return [start, Math.min(end - 1, MAX_FIELD_NUMBER)]
 }

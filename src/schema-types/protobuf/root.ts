@@ -1,13 +1,17 @@
+/**
+ * Loads a registry's Protobuf schema into protobufjs, which encodes and decodes the records. It
+ * works around the places where the library differs from protoc and Confluent's registry.
+ */
 import type protobuf from 'protobufjs'
 import { memoized } from '../../base/collections/memoized.ts'
 import type { Schema } from '../schema.ts'
 import { builtInImport } from './imports.ts'
 import { qualifyTypes } from './qualify.ts'
 
-/** The library does not tell which imports are public. */
+/** Matches a public import. protobufjs does not report which imports are public. */
 const PUBLIC_IMPORT = /\bimport\s+public\s*["']([^"']+)/g
 
-/** Parses a schema and all that it imports into one root, whose types are resolved. */
+/** Parses a schema and all that it imports into one protobufjs root, and resolves its types. */
 export async function protobufRoot(
   schema: Schema,
   library: typeof protobuf,
@@ -17,13 +21,15 @@ export async function protobufRoot(
     return await rootOf(schema, library, (text) => text)
   } catch (error) {
     const { plainProto } = await import('./plain-text.ts')
-    // Only the first error has the line numbers of the user's file.
+    // If the simplified text fails too, the first error is thrown, because only that has the line
+    // numbers of the user's file.
     return rootOf(schema, library, plainProto).catch(() => Promise.reject(error as Error))
   }
 }
 
 /**
- * A registered package may have hyphens, and the library has no option for its pattern of names.
+ * Patches the pattern of type names in protobufjs, which has no option for it, because a registered
+ * package may have hyphens.
  */
 function allowHyphens({ util }: typeof protobuf): void {
   const { typeRefRe } = (util as unknown as { patterns: { typeRefRe: RegExp } }).patterns
@@ -36,7 +42,7 @@ async function rootOf(
   prepare: (text: string) => string,
 ): Promise<protobuf.IParserResult> {
   const root = new library.Root()
-  /** Two files may import the same one. */
+  /** The names of the files that have been parsed, because two files may import the same one. */
   const isAdded = new Set<string>()
   const imports = new Set<string>()
   const files = new Map<string, Record<'imports' | 'exports', readonly string[]>>()
@@ -60,10 +66,10 @@ async function rootOf(
     return seen
   })
   const parsed = parse('', schema)
-  // The loop also gets to what the built-in files import.
+  // The loop also visits the imports that the built-in files add.
   for (const path of imports) {
     const builtIn = isAdded.has(path) ? undefined : await builtInImport(path, library)
-    // The library's copy of this file lacks a type that it uses.
+    // The protobufjs copy of this file uses a type that it lacks.
     if (path === 'google/protobuf/api.proto') imports.add('google/protobuf/any.proto')
     if (typeof builtIn === 'string') parse(path, { text: builtIn, references: [] })
     else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
@@ -74,7 +80,10 @@ async function rootOf(
   return parsed
 }
 
-/** A registry stores the map of a descriptor as a repeated message with `map_entry`, which the library would take for a list. */
+/**
+ * Turns repeated fields of `map_entry` messages back into maps. A registry stores the maps of a
+ * descriptor that way, and protobufjs would take them for lists.
+ */
 function restoreMaps(namespace: protobuf.Namespace, library: typeof protobuf): void {
   for (const each of namespace.nestedArray)
     if (each instanceof library.Namespace) restoreMaps(each, library)
@@ -98,7 +107,10 @@ function restoreMaps(namespace: protobuf.Namespace, library: typeof protobuf): v
   }
 }
 
-/** Some of the library's files have copies of the types that they import. */
+/**
+ * Adds the types of a built-in file that the namespace lacks. Some files of protobufjs have copies
+ * of the types that they import.
+ */
 function addMissing(namespace: protobuf.Namespace, file: protobuf.INamespace): void {
   const inside = (
     outer: protobuf.INamespace | undefined,

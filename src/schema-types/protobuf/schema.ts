@@ -18,14 +18,22 @@ const DESCRIPTOR = 'google/protobuf/descriptor.proto'
 const BASE64 = /^[A-Za-z\d+/]+={0,2}$/
 const DEFINES_OPTIONS = /\bextend\s+\.?google\.protobuf\.|confluent\/meta\.proto/
 
-/** @param schema its text may be a descriptor in base64, as some serializers send it */
+/**
+ * Parses and links a Protobuf schema, and returns it with the operations that a schema registry
+ * needs. Throws InvalidInputError.
+ *
+ * @param schema Its text may also be a descriptor in base64, as some serializers send it.
+ */
 export async function protobufSchema(
   schema: Schema,
   referenced: Schema['references'],
 ): Promise<ParsedSchema<LinkedFile>> {
   const linker = new Linker()
   const files = new Map<string, ProtoFile>()
-  /** An import needs no reference if it supplies only options, or nothing. */
+  /**
+   * The imports that are neither referenced nor built in. That is no error if an import supplies
+   * only options, or nothing.
+   */
   const missing = new Set<string>()
   const link = async (each: Schema): Promise<LinkedFile> => {
     const file = parseProto(
@@ -43,7 +51,8 @@ export async function protobufSchema(
     }
     return { file, messages: linker.link(file, visible, missing) }
   }
-  // A path has one file. Where references have several versions of it, the one that is named last counts.
+  // Each path gets one file. If the references have several versions of it, the one that is named
+  // last counts.
   for (const [name, each] of new Map(referenced.map((one) => [one.name, one.schema])))
     files.set(name, (await link(each)).file)
   const model = await link(schema)
@@ -54,7 +63,8 @@ export async function protobufSchema(
     serialized: () =>
       byLibrary('it cannot be made a descriptor', async () => {
         const root = await optionsRoot({ ...schema, text: printProto(model.file) }, referenced)
-        // A client cannot load a descriptor without all of its imports.
+        // Missing imports are left out, because a client cannot load a descriptor without all of
+        // its imports.
         const imports = model.file.imports.filter(
           ({ path }) => files.has(path) || !missing.has(path),
         )
@@ -64,7 +74,10 @@ export async function protobufSchema(
   }
 }
 
-/** The first reading finds the files that define custom options, which the second can then decode. */
+/**
+ * Converts a descriptor in base64 to `.proto` text. It is decoded twice: the first pass finds the
+ * imports that define custom options, and the second can then decode those options.
+ */
 function textOfDescriptor(schema: Schema, referenced: Schema['references']): Promise<string> {
   return byLibrary('it is neither a .proto text nor a descriptor in base64', async () => {
     const [bytes, plain] = [Buffer.from(schema.text, 'base64'), await builtInRoot(DESCRIPTOR)]
@@ -75,14 +88,18 @@ function textOfDescriptor(schema: Schema, referenced: Schema['references']): Pro
   })
 }
 
-/** `descriptor.proto`, extended by the custom options that a schema can use. */
+/**
+ * Returns a protobufjs root with `descriptor.proto`, extended by the custom options that a schema
+ * can use.
+ */
 async function optionsRoot(
   schema: Schema,
   referenced: Schema['references'],
 ): Promise<protobuf.Root> {
   if (![{ schema }, ...referenced].some((each) => DEFINES_OPTIONS.test(each.schema.text)))
     return builtInRoot(DESCRIPTOR)
-  // A registered descriptor.proto would give the fields other names than the library's does.
+  // A registered `descriptor.proto` is ignored, because it would give the fields other names than
+  // the copy of protobufjs does.
   const references = [
     ...referenced.filter(({ name }) => name !== DESCRIPTOR).reverse(),
     { name: '', schema },
@@ -105,7 +122,10 @@ function definitionsIn(namespace: protobuf.Namespace, outer = ''): Definition[] 
   })
 }
 
-/** The library throws plain errors for input that it refuses. */
+/**
+ * Runs work with protobufjs, and converts the plain errors that it throws for bad input to
+ * InvalidInputError.
+ */
 async function byLibrary(failure: string, work: () => Promise<string>): Promise<string> {
   try {
     return await work()

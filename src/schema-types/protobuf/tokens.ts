@@ -8,12 +8,15 @@ const FROM_HYPHEN = /-[\w-]*/y
 const ESCAPE =
   /\\(?:[0-7]{1,3}|[xX][\da-fA-F]{1,2}|u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]{4}|[^])/g
 const LETTERS = 'abtnvfr'
-/** The byte of `\a`. Those of the other letters follow it. */
+/** The byte of the escape `\a`. Those of the other `LETTERS` follow it in order. */
 const BELL = 7
 
-/** A cursor over the tokens of a `.proto` text. Its methods throw InvalidInputError with the line. */
+/**
+ * A cursor over the tokens of a `.proto` text. Its methods throw InvalidInputError, with the line
+ * number.
+ */
 export class Tokens {
-  /** Empty at the end. */
+  /** The current token, which is empty at the end of the text. */
   current = ''
   readonly #text: string
   #end = 0
@@ -32,7 +35,7 @@ export class Tokens {
     return token
   }
 
-  /** Takes the current token if it is one of these. */
+  /** Consumes and returns the current token if it is one of these. */
   take(...tokens: string[]): string | undefined {
     return tokens.includes(this.current) ? this.next() : undefined
   }
@@ -57,7 +60,10 @@ export class Tokens {
     return name
   }
 
-  /** protoc allows no hyphen in a package, but Confluent's converter and registry do. */
+  /**
+   * Consumes a name that may have hyphens. protoc allows none in a package, but Confluent's
+   * converter and registry do.
+   */
   #hyphenated(): string {
     FROM_HYPHEN.lastIndex = this.#end
     const [rest = ''] = FROM_HYPHEN.exec(this.#text) ?? []
@@ -76,7 +82,7 @@ export class Tokens {
     return /^["'][^]/.test(this.current)
   }
 
-  /** Adjacent literals are one string. */
+  /** Consumes a string. Adjacent literals are joined into one. */
   string(): Buffer {
     const parts: Buffer[] = []
     while (this.isString) parts.push(unquoted(this.next()))
@@ -91,13 +97,14 @@ export class Tokens {
   }
 }
 
-/** A decimal, octal or hexadecimal literal. */
+/** Parses a decimal, octal or hexadecimal literal. Returns undefined for any other text. */
 export function integerOf(literal: string): bigint | undefined {
   const [, sign, digits] = /^(-?)(0x[\da-f]{1,16}|0[0-7]{0,22}|[1-9]\d{0,19})$/i.exec(literal) ?? []
   if (digits === undefined) return undefined
   return BigInt(digits.replace(/^0(?=\d)/, '0o')) * (sign ? -1n : 1n)
 }
 
+/** Returns the bytes of a string literal, which is given with its quotes and escapes. */
 export function unquoted(literal: string): Buffer {
   const bytesOf = (text: string): string => Buffer.from(text).toString('latin1')
   const bytes = bytesOf(literal.slice(1, -1)).replace(ESCAPE, (escape) => {

@@ -15,8 +15,11 @@ import type { Descriptor } from './read-descriptor.ts'
 import { integerOf, unquoted } from './tokens.ts'
 
 /**
- * Encodes a linked file as the `FileDescriptorProto` that a compiler makes of it.
- * @param root has `descriptor.proto`, and the extensions that define custom options
+ * Encodes a `.proto` file as the `FileDescriptorProto` that protoc would make of it. Its type names
+ * must have been resolved by the linker.
+ *
+ * @param root The protobufjs root with `descriptor.proto`, and with the extensions that define
+ * custom options.
  */
 export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
   const element = ({ name, options }: Element, kind: string, scope: string): Descriptor => {
@@ -59,7 +62,8 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
     ),
   })
   const message = (given: Message, scope: string): Descriptor => {
-    // Each optional field of proto3 has a oneof of its own, and these come after the declared ones.
+    // Each optional field of proto3 has a synthetic oneof of its own, and these come after the
+    // declared ones.
     const optional = given.fields.filter(isOptional)
     const indexes = new Map([...given.oneofs, ...optional].map((each, i) => [each, i]))
     const names = new Set([...given.fields, ...given.oneofs].map(({ name }) => name))
@@ -90,7 +94,7 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
     file.imports.flatMap(({ modifier }, i) => (modifier === how ? i : []))
   const descriptor: Descriptor = {
     ...members(file, 'File', scope),
-    // The text has no file name, and clients put in their own.
+    // A registered schema has no file name, and clients substitute their own.
     name: 'default',
     package: file.name || undefined,
     ...(isEdition(file)
@@ -114,7 +118,10 @@ export function writeDescriptor(file: ProtoFile, root: protobuf.Root): Buffer {
   return Buffer.from(fileType.encode(fileType.fromObject(descriptor)).finish())
 }
 
-/** `default` and `json_name` are written like options, but a descriptor has them as texts. */
+/**
+ * Returns the value of `default` or `json_name`. They are written like options, but a descriptor
+ * has them as text fields.
+ */
 function textOf({ options }: Field, option: string, keepsEscapes = false): string | undefined {
   const value = options.find(({ name }) => name === option)?.value
   if (typeof value !== 'string') return undefined
