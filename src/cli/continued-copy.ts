@@ -8,10 +8,15 @@ import type { CopyFlags } from './flags/copy.ts'
 import { parseTime } from './flags/parse.ts'
 
 /**
- * The command line that sends the rest of a copy, and ends where that would have. Undefined if there is no rest, or if the sources
- * have no numbers that tell them apart.
+ * Builds the command line that continues a `copy --topic` into a cluster that has ended early. The
+ * new command sends only the remaining records, and ends where the first would have ended.
  *
- * @param partitioner the one that the first run has used, unless the second one would choose the same
+ * Returns undefined if no records remain, or if there are several source partitions and their
+ * numbers do not tell them apart.
+ *
+ * @param reached how far the copy has come in each source partition
+ * @param partitioner the partitioner that the first run has used, or undefined if a second run
+ * would choose the same by itself
  */
 export function continuedCopy(
   { raw, flags }: Pick<Interfaces.ParserOutput, 'raw'> & { readonly flags: CopyFlags },
@@ -35,6 +40,7 @@ export function continuedCopy(
       .join()
   const less = (most: number | undefined, count: number): number | undefined => most && most - count
   const sentCount = sent.reduce((sum, each) => sum + each.records, 0)
+  // These flags replace those of the first run. An undefined or empty value removes the flag.
   const replaced: Readonly<Record<string, string | undefined>> = {
     partitioner: flags.partition === undefined ? partitioner : undefined,
     last: undefined,
@@ -50,7 +56,8 @@ export function continuedCopy(
     const value: unknown = flags[flag as keyof CopyFlags]
     if (flag in replaced) return []
     if (typeof value === 'boolean') return `--${flag}`
-    // A time such as -1h would be another one later.
+    // A relative time such as -1h would mean another instant in the second run, so it is replaced
+    // by the absolute time.
     const isRelative =
       flag.endsWith('timestamp') &&
       typeof value === 'bigint' &&

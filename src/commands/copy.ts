@@ -86,7 +86,10 @@ rest. The same command would send everything again.`
     return argv.length - Number(flags['bootstrap-server'] === undefined)
   }
 
-  /** With a cluster every path is read, so one that is missing was probably meant as the destination. */
+  /**
+   * Adds a hint to the error for a missing path if a cluster is named. Every path is then a source,
+   * so the missing one was probably meant as the destination.
+   */
   protected override catch(error: Error): Promise<void> {
     const hint =
       'with --bootstrap-server, copy writes to the cluster; "kafkats mirror" copies from one'

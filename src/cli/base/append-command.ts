@@ -1,3 +1,9 @@
+/**
+ * The base class of the commands that write records: `append`, `import` and `copy`. It starts the
+ * append to a directory (operations/append/folder.ts and operations/append/root.ts), and reports
+ * the outcome. The records come from a feed, which is a function that pushes them into a sink
+ * (operations/append/sink.ts).
+ */
 import { dirname } from 'node:path'
 import { LossNotAcceptedError } from '../../base/errors.ts'
 import { appendToFolder } from '../../operations/append/folder.ts'
@@ -27,22 +33,39 @@ import { abandonedSoonAfter, InterruptedError } from '../signals.ts'
 import { DryRunDisk } from '../../sources/dry-run/disk.ts'
 import { redpandaNote } from '../../sources/locate/below.ts'
 
-/** Totals, and the error that ended the append early if there was one. */
+/**
+ * The result that `--json` prints: the totals of the appended records, or the error that ended the
+ * append early together with the totals of the records that stay.
+ */
 export type AppendResult =
   | AppendedTotals
   | { readonly error: ErrorJson; readonly result: AppendedTotals }
 
-/** How a command writes to a directory. */
+/** The options with which a command writes to a directory. */
 type Writing = Omit<RootAppendOptions, 'onNote'> & {
-  /** The words of a command that is all or nothing, from {@link AppendCommand.beginAgain}. */
+  /**
+   * Set if the command must leave all its records or none. It is the text that identifies the
+   * command in its journal (storage/opening/unfinished.ts), as
+   * {@link AppendCommand.rollBackEarlierRun} returns it.
+   */
   readonly whole?: string | undefined
-  /** Reads the input once more, for a command that takes nothing back. A dry run then finds the refusals of retention first. */
+  /**
+   * A second reading of the input, for a command that cannot roll back. If the topic has a
+   * retention limit, a dry run over it comes first, so that records which retention would delete
+   * are refused before any is written.
+   */
   readonly rehearsal?: FeedPreview | undefined
 }
 
-/** A command that appends records. If records stay after a refusal, it reports both. */
+/**
+ * A command that appends records. If it fails after some records were written, it reports both
+ * those records and the error.
+ */
 export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
-  /** Says so if the command is about to wait for input from a terminal, and returns whether it is. */
+  /**
+   * Returns whether the input is stdin and a terminal. If so, it tells the user to type the
+   * records, so that the command does not seem to hang.
+   */
   protected announceTerminalInput(file: string | undefined): boolean {
     if (!isStdin(file) || !process.stdin.isTTY) return false
     const end = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
@@ -51,8 +74,9 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
   }
 
   /**
-   * Takes back what the same command has left unfinished in a directory.
-   * @returns the words by which it is known
+   * Rolls back the append that an earlier run of the same command has left unfinished in `dir`,
+   * except in a dry run.
+   * @returns the text that identifies this command in a journal
    */
   protected beginAgain(
     command: string,
@@ -68,13 +92,16 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     return words
   }
 
-  /** What a dry run writes with. */
+  /** Returns the file system for a dry run, which keeps all changes in memory. */
   protected inMemory(): Pick<Writing, 'fs'> {
     const onNote = (text: string): void => this.note(text)
     return { fs: withoutBatches(this.closeAtEnd(new DryRunDisk({ onNote, isRepair: false }))) }
   }
 
-  /** Appends to a partition directory, or to several of a log directory. */
+  /**
+   * Appends the records of `feed` to one partition directory, or to several partitions of a log
+   * directory. Signals are deferred from here on.
+   */
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
     { partitions, defaultPartitions }: PartitionCount,
@@ -105,7 +132,10 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     return allOrNothing(target, whole, all, (listed) => append({ ...all, fs: listed, listed }))
   }
 
-  /** After a signal, a feed to a cluster ends with its totals, even if a broker is silent. */
+  /**
+   * Wraps a feed to a cluster so that it gives up soon after a signal. The command can then print
+   * its totals even if a broker does not answer.
+   */
   protected interruptible<Sink>(
     feed: (sink: Sink) => Promise<void>,
   ): (sink: Sink) => Promise<void> {
@@ -117,25 +147,31 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
       )
   }
 
+  /**
+   * Prints a note if the user is about to write Kafka's files into a data directory of Redpanda.
+   */
   protected noteRedpanda(root: string): void {
     const note = redpandaNote(root)
     if (note !== undefined) this.note(note)
   }
 
-  /** Prints the totals, then the error. */
+  /** Prints the totals, then the error if there was one, and returns the result for `--json`. */
   protected report({ totals, failure }: AppendOutcome<AppendedTotals>): AppendResult {
-    // Scripts expect one line for each partition.
+    // Lines are wrapped only on a terminal, because scripts expect one line for each partition.
     this.print(appendText(totals, process.stdout.isTTY ? this.width : Infinity))
     return failure === undefined ? totals : { error: this.reportFailure(failure), result: totals }
   }
 
-  /** A refused append ends with status 1, not with that of damaged data. */
+  /**
+   * Reports the error that ended an append, sets the exit status, and returns the error's JSON.
+   * Invalid input gives status 1, because status 3 would mean that the stored data is damaged.
+   */
   protected reportFailure(failure: unknown): ErrorJson {
     const status = exitStatusFor(failure)
     const isInput = status === EXIT.corrupt && !(failure instanceof LossNotAcceptedError)
     const ending = isInput ? EXIT.failed : status
     if (this.jsonEnabled()) this.setExitStatus(ending)
-    // Ctrl-C is the usual way to end an input that is typed.
+    // Ctrl-C is the usual way to end typed input, so it is shown as a note and not as an error.
     else if (failure instanceof InterruptedError) this.note(failure.message)
     else this.reportError(failure, ending)
     return errorToJson(failure)

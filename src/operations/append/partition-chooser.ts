@@ -1,3 +1,13 @@
+/**
+ * Chooses the partition of each record that `append`, `import` or `copy` writes to a topic, in a
+ * log directory or in a cluster. The aim is that a key goes where the topic already has it.
+ * `PartitionChooser` lists the rules.
+ *
+ * A row's origin is the partition that it was exported or copied from, and a row returns if it goes
+ * to the partition with that number. A hash explains a sample of the topic's keys if it maps them
+ * to their partitions, and is proven if chance is ruled out (operations/append/key-sample.ts). A
+ * preview is a second reading of the input (operations/append/sink.ts).
+ */
 import { InvalidInputError, KafkatsError } from '../../base/errors.ts'
 import type { ConfiguredPartitioner } from '../../client/client-settings.ts'
 import { InvalidLineError } from '../../formats/input/record.ts'
@@ -21,94 +31,141 @@ import {
 import { SampledPartitions } from './sampled-partitions.ts'
 import { type FeedPreview, type RecordFeed, type RecordSink, walkFeed } from './sink.ts'
 
-/** A look at the last keys of a topic. */
+/** A request to sample the keys that a topic already has. */
 export interface KeySearch {
   readonly topic: string
   readonly partitions: number
-  /** It gets the batches. */
+  /** The sample to which the topic's batches are added. */
   readonly sample: KeySample
-  /** By partition, how many records without a key this command has added before the look. */
+  /**
+   * For each partition, the number of records without a key that this command has already added.
+   * The sample must reach back past them.
+   */
   readonly appended: readonly number[]
 }
 
-/** Whether all partitions that were asked could be read, or why one could not. With `forbidden`, the user may only write. */
+/**
+ * The outcome of sampling: `read` if all partitions that were asked could be read, `forbidden` if
+ * the user may only write to the topic, or the error of a partition that could not be read.
+ */
 export type KeySearchEnd = 'read' | 'forbidden' | KafkatsError
 
-/** What a directory or a cluster knows about a topic. */
+/** The facts about the destination topic that a log directory or a cluster provides. */
 export interface TopicFacts {
-  /** The partitioner in the client's file. */
+  /** The partitioner that the client's properties file (`--command-config`) sets, if any. */
   readonly configured?: ConfiguredPartitioner | undefined
-  /** The command creates the topic, and nobody else can fill it meanwhile. No row then waits for a look at its keys. */
+  /**
+   * Whether the command creates the topic, and nobody else can fill it meanwhile. Its keys then
+   * need not be sampled.
+   */
   readonly isNew?: boolean
   readonly sampleKeys: (search: KeySearch) => Promise<KeySearchEnd>
 }
 
-/** The topic whose records a copy merges by time. */
+/** The source topic of a `copy`, whose partitions are merged by time. */
 export interface CopiedTopic {
-  /** Undefined if the records are not of one topic's numbered partitions. */
+  /**
+   * The name of the topic, or undefined if the records are not from the numbered partitions of one
+   * topic.
+   */
   readonly topic: string | undefined
   readonly partitions: number
-  /** The copy appends to this very topic, whose producers have chosen each partition. */
+  /**
+   * Whether the copy appends to this very topic. Its producers have already chosen each record's
+   * partition, so all records return.
+   */
   readonly isDestination: boolean
-  /** With as many partitions, the records keep theirs also under another name and in a topic without keys. */
+  /**
+   * Whether the records return to a destination with the same number of partitions even if it has
+   * another name, or has no keys yet.
+   */
   readonly keepsPartitions?: boolean | undefined
 }
 
 export interface ChooserOptions {
-  /** The partitioner of `--partitioner`. */
+  /** The partitioner of `--partitioner`, if one was given. */
   readonly named?: NamedPartitioner | undefined
-  /** The hash for a topic whose keys show none. It is murmur2 by default. */
+  /** The hash to use if the topic's keys prove none. The default is murmur2. */
   readonly preferred?: HashName | undefined
-  /** Reads the input once more. Of a pipe it may give only the beginning. */
+  /** Reads the input once more. For a pipe it may give only the beginning. */
   readonly preview?: FeedPreview | undefined
-  /** The input is a pipe, whose preview is there only at its first rows. */
+  /**
+   * Whether the input is a pipe, whose preview is available only while its first rows are being
+   * appended.
+   */
   readonly isPipe?: boolean | undefined
   readonly copied?: CopiedTopic | undefined
-  /** Is called if keys that come from no partition are placed by the preferred hash, because the topic shows none. */
+  /**
+   * Is called if a key without an origin is placed by the preferred hash, although the topic's keys
+   * do not point to that hash.
+   */
   readonly onPreferred?: (() => void) | undefined
   readonly onNote?: ((text: string) => void) | undefined
 }
 
-/** How an appender places the records of a topic. */
+/** The two hooks through which the appender of a topic lets the chooser place its records. */
 export interface Placing {
   readonly partitioner: PartitionerFactory
-  /** The sink that the records must go through, once the partitioner has been created. */
+  /**
+   * Wraps the appender's sink, so that rows wait while the chooser samples the topic or previews
+   * the input. All records must go through the result. Call it after `partitioner`.
+   */
   readonly guard: (sink: RecordSink) => RecordSink
 }
 
-/** How the keys of the destination are spread. */
+/** The rule by which the destination's keys are spread over its partitions. */
 interface KeyRule {
-  /** The hashes that put keys where the topic has them. Too few keys prove none of them. */
+  /**
+   * The hashes that map the sampled keys to the partitions that they are in. With too few keys,
+   * none of them is proven.
+   */
   readonly explaining: readonly HashName[]
-  /** The hash for keys that neither return to a partition nor are in the sample. */
+  /** The hash for keys that neither return to their origin nor are in the sample. */
   readonly hash: HashName
-  /** Present if the hash would move a key of the sample. */
+  /**
+   * The partitions of the sampled keys. It is present only if `hash` would move at least one of
+   * them.
+   */
   readonly sampled?: SampledPartitions | undefined
+  /** Whether the topic is known to have no keys, because it is new or its sample is empty. */
   readonly isWithoutKeys?: boolean
-  /** It is told once a key is placed by that hash. */
+  /** The note to print when the first key is placed by `hash`, if no hash explains the sample. */
   readonly note?: string | undefined
 }
 
 /**
- * Chooses the partition of every record that `append`, `import` or `copy` gives to a topic. The first of these decides:
+ * Chooses the partition of every record that `append`, `import` or `copy` gives to a topic. The
+ * first of these rules that applies decides:
  *
- *   1. `--partitioner`
- *   2. the partitioner in the client's file
- *   3. the row's own partition, if the topic has its name and all partitions of the input, and was not spread anew
- *   4. the partition that has the key among the last keys of the topic
- *   5. the hash that those keys prove
- *   6. murmur2
+ * 1. `--partitioner`.
+ * 2. The partitioner in the client's properties file.
+ * 3. The row's origin, if the destination has the same topic name and all partitions of the input,
+ *    and its keys do not show that it was repartitioned.
+ * 4. The partition in which the sample of the topic's last records has the same key.
+ * 5. The hash that the sample proves.
+ * 6. murmur2, or the `preferred` hash.
  *
- * The topic is looked at for the first key, and the input is read again for the first row whose place depends on
- * the others.
+ * The work is lazy. The topic is sampled only when the first key arrives, and the input is
+ * previewed only for the first row whose partition depends on the other rows.
  */
 export class PartitionChooser {
   readonly #options: ChooserOptions
   readonly #originOf = originFinder()
+  /**
+   * The partitioner that rule 1 or 2 has chosen, or `exported` for a copy of a topic into itself.
+   */
   #named: NamedPartitioner | undefined
+  /**
+   * The rule for keys. It is undefined until the topic has been sampled, unless the configuration
+   * already decides it.
+   */
   #keys: KeyRule | undefined
+  /** The origins of all input rows. It is undefined until the input has been previewed. */
   #rows: ExportedRows | undefined
-  /** Whether the rows of the topic may return to their partitions; undefined until the whole input was judged. */
+  /**
+   * Whether the rows of the topic may return to their origins. It is undefined until that has been
+   * decided for the whole input.
+   */
   #mayReturn: boolean | undefined
   #isNoted = false
   #ofRest: string | undefined
@@ -118,12 +175,18 @@ export class PartitionChooser {
     this.#named = options.named
   }
 
-  /** The `--partitioner` that places the rest of a copy alike, if a second run could choose otherwise. */
+  /**
+   * The `--partitioner` with which a second run would place the rest of an interrupted copy as this
+   * run did. It is undefined if the second run needs none.
+   */
   get partitionerOfRest(): string | undefined {
     return this.#options.named?.name ?? this.#ofRest
   }
 
-  /** The same reading of the input. It spares the chooser one of its own. */
+  /**
+   * Wraps a preview that the caller is going to read anyway, so that the chooser collects the rows'
+   * origins from it and need not read the input again itself.
+   */
   watching(preview: FeedPreview): FeedPreview {
     if (this.#options.copied !== undefined && this.#named?.name !== 'exported') return preview
     return async () => {
@@ -140,7 +203,10 @@ export class PartitionChooser {
     }
   }
 
-  /** Throws what the records of a file would be refused with, before the topic is created or changed. */
+  /**
+   * Throws the error with which the rows of a file would be refused, so that this happens before
+   * the topic is created or changed. It does nothing for a pipe.
+   */
   async check(to: Destination, facts: TopicFacts): Promise<void> {
     this.#configure(to, facts)
     if (this.#options.isPipe === true || this.#options.preview === undefined) return
@@ -178,12 +244,18 @@ export class PartitionChooser {
     return true
   }
 
-  /** Reads an input whose rows all go to one partition, and throws InvalidInputError if an old value of a key would come last. */
+  /**
+   * Previews an input whose rows all go to one partition. Throws InvalidInputError if an older
+   * value of a key would then come after a newer one.
+   */
   async checkOnePartition(): Promise<void> {
     await this.#refuseHiddenValues(1)
   }
 
-  /** The same feed, which makes {@link checkOnePartition} at its first row that names a partition. Other input is read only once. */
+  /**
+   * Wraps a feed so that {@link checkOnePartition} runs at its first row with an origin. An input
+   * without such a row is therefore read only once.
+   */
   guardOnePartition(feed: RecordFeed): RecordFeed {
     if (this.#options.preview === undefined) return feed
     let isChecked = false
@@ -202,6 +274,7 @@ export class PartitionChooser {
     return (sink) => feed(new HoldingSink(sink, hold))
   }
 
+  /** Returns the hooks with which an appender places the records of one topic. */
   placing(facts: TopicFacts): Placing {
     let to: PartitionerOptions | undefined
     const appended: number[] = []
@@ -229,7 +302,7 @@ export class PartitionChooser {
     return this.#named === undefined || this.#named.hash !== undefined
   }
 
-  /** Decides what needs neither the rows nor the keys of the topic. */
+  /** Decides as much as is possible without the input's rows and the topic's keys. */
   #configure({ topic, partitions }: Destination, { configured, isNew }: TopicFacts): void {
     const { copied, named, preferred = 'murmur2' } = this.#options
     if (named === undefined && copied?.isDestination === true)
@@ -237,7 +310,8 @@ export class PartitionChooser {
     let hash = this.#named?.hash ?? (partitions === 1 ? preferred : undefined)
     if (this.#named === undefined && configured !== undefined && partitions > 1) {
       const ofFile = configuredPartitioner(configured)
-      // A hash says where the keys of the topic live, and rows without a key may still return.
+      // A plain hash from the file is not made the partitioner. It only says where the topic's keys
+      // belong, so that rows without a key may still return.
       if (ofFile.hash === undefined || ofFile.hashesNull === true) this.#named = ofFile
       hash = ofFile.hash
     }
@@ -248,6 +322,10 @@ export class PartitionChooser {
     this.#mayReturn = isAlike && copied.topic !== undefined && copied.partitions === partitions
   }
 
+  /**
+   * Returns the first row that must wait for the topic's sample or for the input's preview, or
+   * `end` if none must.
+   */
   #firstWaiting({ table, start, end }: InputRows, to: Destination): number {
     const isJudged = this.#mayReturn !== undefined || table.isUniform
     if (this.#keys !== undefined && isJudged) return end
@@ -258,7 +336,11 @@ export class PartitionChooser {
     return end
   }
 
-  /** A row whose key leads to its own partition goes there by every rule, so a file of such rows is read only once. */
+  /**
+   * Returns whether a row's partition depends on the other rows, so that the input must be
+   * previewed. A row whose key leads to its origin goes there by every rule, so a file of such rows
+   * is read only once.
+   */
   #dependsOnOthers(table: InputTable, row: number, { topic, partitions }: Destination): boolean {
     const from = this.#originOf(table, row)
     if (from === undefined) return false
@@ -290,8 +372,12 @@ export class PartitionChooser {
   }
 
   /**
-   * Decides whether the rows return, and refuses those that their keys would put in the wrong order.
-   * @param waiting the origin of the row that waits, which the preview of a pipe may lack
+   * Previews the input, and decides whether its rows return to their origins. If some rows will be
+   * placed by their keys instead, it refuses an input in which that would put a key's values in the
+   * wrong order.
+   * @param look samples the topic's keys
+   * @param waiting the origin of the row that is waiting, which the preview of a pipe may not
+   * include
    */
   async #judgeRows(
     to: Destination,
@@ -314,7 +400,10 @@ export class PartitionChooser {
     this.#mayReturn = mayReturn
   }
 
-  /** Throws InvalidInputError for a row that would hide a newer value once the rows of each key are in one partition. */
+  /**
+   * Throws InvalidInputError for a row that would hide a newer value of its key, once all rows of
+   * that key go to one partition (operations/append/key-order.ts).
+   */
   async #refuseHiddenValues(partitions: number): Promise<void> {
     const rows = await this.#survey()
     if (rows.hasOnePartitionPerKey) return
@@ -346,7 +435,8 @@ export class PartitionChooser {
     try {
       if (preview !== undefined) await walkFeed(await preview(), add)
     } catch (error) {
-      // The append itself ends at that row, and reports it.
+      // An invalid row only ends the preview. The append ends at the same row later, and reports
+      // it.
       if (!(error instanceof InvalidLineError || error instanceof InvalidInputError)) throw error
     }
   }
@@ -378,24 +468,31 @@ export class PartitionChooser {
     }
   }
 
-  /** Whether a row with a key goes back to its partition, which the topic has. */
+  /**
+   * Returns whether a row with a key goes back to its origin `own`, which is one of the
+   * destination's `count` partitions.
+   */
   #returns(keys: KeyRule, table: InputTable, row: number, own: number, count: number): boolean {
     const { copied } = this.#options
     if (keys.isWithoutKeys === true && copied !== undefined) {
-      // A copy into a new topic brings the records of a key together. Its rest would find a used topic.
+      // A copy into a topic without keys places records by their keys, to bring those of one key
+      // together, unless it keeps partitions. A second run for the rest would find keys in the
+      // topic and decide otherwise, so remember the choice for it.
       this.#ofRest = copied.keepsPartitions === true ? 'exported' : keys.hash
       return copied.keepsPartitions === true
     }
     if (keys.explaining.length === 0) return true
     const sampled = keys.sampled?.find(table, row)
     if (sampled !== undefined) return sampled === own
-    // A few keys that fit another hash by chance say nothing about the others.
+    // A few sampled keys that fit another hash by chance say nothing about the other keys, so the
+    // row returns.
     if (!keys.explaining.includes(keys.hash)) return true
     return keys.explaining.some((name) => hashOfRow(name, table, row) % count === own)
   }
 
   #noteHash({ explaining, hash, note }: KeyRule, table: InputTable, row: number): void {
-    // Until the rows are judged, an exported one passes only if it returns to its partition.
+    // Before the input has been previewed, a row with an origin gets here only if its hash leads
+    // back to that origin, which needs no note.
     const isReturning = this.#mayReturn === undefined && this.#originOf(table, row) !== undefined
     if (note !== undefined && isReturning) return
     this.#isNoted = true
@@ -407,7 +504,11 @@ export class PartitionChooser {
 
 type Destination = Pick<PartitionerOptions, 'topic' | 'partitions'>
 
-/** The refusal to guess where keys belong. It has the code of its cause, but not the class, so that nobody repeats it or calls it damage. */
+/**
+ * Returns the error for a topic whose keys could not be sampled, because we refuse to guess where
+ * keys belong. The error has the code of its cause but not its class, so that callers neither retry
+ * it nor take it for damage.
+ */
 function unknownHash(topic: string, cause: KafkatsError): KafkatsError {
   return new KafkatsError(
     cause.code,

@@ -1,57 +1,95 @@
+/**
+ * The types that connect the input of an append to its destination. A feed reads the input, and
+ * pushes its records into a sink, as rows of an `InputTable` (records/input-table.ts). The sink
+ * collects them in batches, and appends those to a partition directory, to a log directory or to a
+ * topic of a cluster.
+ */
 import type { FormerRetention } from '../../internal-topics/placement/destination-configs.ts'
 import type { InputRows } from '../../records/input-table.ts'
 import type { AppendTotals } from '../../storage/index.ts'
 
-/** Takes records to append: the appender of a partition directory or of a topic. Throws what is refused, and takes nothing after it. */
+/**
+ * The destination of an append, which takes records and collects them in batches. Its methods throw
+ * if a record or a batch is refused, and it accepts nothing after that.
+ */
 export interface RecordSink {
-  /** Whether records wait, for their batch to become full or to be appended. */
+  /**
+   * Whether some records have not been appended yet, because their batch is not full or is waiting
+   * for `appendReady`.
+   */
   readonly hasPending: boolean
-  /** The codec pool compresses its batches, and which of them are appended does not depend on when that happens. */
+  /**
+   * Whether the codec pool's threads compress the batches, and the choice of batches to append does
+   * not depend on when `appendReady` is called. A feed may then call it less often.
+   */
   readonly usesPool?: boolean
-  /** Copies the records, whose table the caller may then fill again. */
+  /**
+   * Adds the rows to the open batches. It copies them, so the caller may then reuse their table.
+   */
   add(rows: InputRows): void
-  /** Appends the full batches. */
+  /** Appends the batches that are full. */
   appendReady(): void | Promise<void>
-  /** Appends everything that waits. */
+  /**
+   * Appends all pending records, including those of batches that are not full. This does not sync a
+   * file.
+   */
   flush(): void | Promise<void>
 }
 
-/** A source of records: adds all of them to the sink. What it throws ends the append. */
+/**
+ * The input of an append, as a function that adds all its records to a sink. An error that it
+ * throws ends the append.
+ */
 export type RecordFeed = (sink: RecordSink) => Promise<void>
 
-/** Opens a second, independent reading of a feed's input, which prints no note twice. A pipe has none. */
+/**
+ * Opens a second, independent reading of a feed's input, for checks that must see the rows before
+ * they are written. It repeats no notes. A pipe has no preview, unless its beginning was spooled.
+ */
 export type FeedPreview = () => Promise<RecordFeed>
 
-/** Shows all rows of a feed to a function, and appends none. */
+/** Runs a feed and passes all its rows to `add`, without appending any. */
 export function walkFeed(feed: RecordFeed, add: (rows: InputRows) => void): Promise<void> {
   const nothing = (): undefined => undefined
   return feed({ hasPending: false, add, appendReady: nothing, flush: nothing })
 }
 
-/** The result of an append, and what ended it early. After a failure, the totals are those of the records that stay. */
+/**
+ * The totals of an append, and the error that ended it early, if any. After a failure, the totals
+ * count only the records that stay.
+ */
 export interface AppendOutcome<T> {
   readonly totals: T
   readonly failure?: unknown
 }
 
-/** What was appended to one partition of a topic. */
+/** The totals of the records that were appended to one partition of a topic. */
 export interface PartitionTotals {
-  /** `topic-partition`. */
+  /** The partition's name, as `topic-partition`. */
   readonly partition: string
   readonly firstOffset: bigint
-  /** Included. Other producers may have appended in between. */
+  /**
+   * The offset of the last appended record. In a cluster, other producers may have appended between
+   * the first and the last.
+   */
   readonly lastOffset: bigint
   readonly records: number
   readonly batches: number
-  /** Of the batches as they were sent. */
+  /** The size of the batches as they were sent or written. */
   readonly bytes: number
-  /** Present if the command has created the topic: its number of partitions. */
+  /** The topic's number of partitions, present only if the command has created the topic. */
   readonly createdPartitions?: number
-  /** Present if the command has turned retention off for the topic: the configs that it had. Null stands for the brokers' default. */
+  /**
+   * The retention configs that the topic had, present only if the command has turned retention off
+   * for it. Null stands for the brokers' default.
+   */
   readonly retention?: FormerRetention
 }
 
-/** What was appended to a directory, or to each partition of a topic that got something. */
+/**
+ * The totals of an append to one partition directory, or a list with the totals of each partition
+ * of a topic that got records.
+ */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
 
 /** A batch that the leader of a partition has acknowledged. */
@@ -77,10 +115,13 @@ export function totalsWith(
   }
 }
 
-/** What the result says of a topic that the command has created. */
+/** The fields that the result has for a topic that the command has created. */
 export type Creation = Pick<PartitionTotals, 'createdPartitions' | 'retention'>
 
-/** Adds the creation of a topic to the result, because its name may be mistyped. A result without records has no place for that. */
+/**
+ * Adds the creation of a topic to each entry of the totals, because the user may have mistyped the
+ * topic's name. If no record was appended there is no entry, so a note reports it instead.
+ */
 export function withCreation(
   outcome: AppendOutcome<readonly PartitionTotals[]>,
   topic: string,
