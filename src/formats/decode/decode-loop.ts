@@ -114,8 +114,8 @@ export class DecodeLoop {
   }
 
   /**
-   * Appends the mark that follows a row's value (formats/decode/decoded-rows.ts): the length of
-   * `text` in one byte, `byte`, and `text`, which has at most 255 ASCII characters. The output
+   * Appends the mark that follows a row's value (formats/decode/decoded-rows.ts): `byte`, the
+   * length of `text` in one byte, and `text`, which has at most 255 ASCII characters. The output
    * always has spare room for a mark.
    */
   addMark(byte: number, text: string): void {
