@@ -1,7 +1,8 @@
 import { pendingSignals, yieldEvery } from './yield-every.ts'
 
 /**
- * The result of `work`, or undefined as soon as the signal is aborted. The work itself goes on, and how it ends is then ignored.
+ * Resolves to the result of `work`, or to undefined as soon as the signal is aborted. The work
+ * itself is not cancelled, and its outcome is then ignored.
  */
 export async function unlessAborted<T>(
   work: Promise<T>,
@@ -19,7 +20,10 @@ export async function unlessAborted<T>(
   }
 }
 
-/** The same items, until the signal is aborted. Then it rejects with the reason, without waiting for the next item. */
+/**
+ * Yields the items until the signal is aborted, and then rejects with the signal's reason, without
+ * waiting for the next item.
+ */
 export async function* untilAborted<T>(
   items: AsyncIterable<T>,
   signal: AbortSignal | undefined,
@@ -44,7 +48,8 @@ export async function* untilAborted<T>(
     signal?.removeEventListener('abort', onAbort)
     if (signal?.aborted !== true) await iterator.return?.()
   }
-  // Ctrl-C also ends the program that fills a pipe, which must not count as the end of the input.
+  // Ctrl-C also ends the program that writes to our pipe. Wait for the signal, so that this is not
+  // mistaken for the end of the input.
   await pendingSignals()
   signal?.throwIfAborted()
 }

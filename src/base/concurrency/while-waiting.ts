@@ -1,8 +1,9 @@
 import { nextTurn } from '../platform/timers.ts'
 
 /**
- * Returns a function that awaits one promise at a time. It does `work` meanwhile if the promise is still pending when the event
- * loop turns, and then waits for both.
+ * Returns a function that awaits one promise at a time, and uses the idle time. If the promise is
+ * still pending at the next iteration of the event loop, the function runs `work`, and then waits
+ * for both.
  */
 export function whileWaiting(
   work: (() => Promise<void>) | undefined,
@@ -14,12 +15,13 @@ export function whileWaiting(
   const onTurn = (): void => {
     turn = undefined
     working = isWaiting ? work() : undefined
-    // A failure is thrown when the wait ends.
+    // A failure of the work is thrown when the wait ends. Until then it must not count as an
+    // unhandled rejection.
     working?.catch(() => undefined)
   }
   return async (promise) => {
     isWaiting = true
-    // Most promises settle without a turn, so they share one.
+    // Most promises settle before the event loop turns, so they share one callback.
     turn ??= nextTurn().then(onTurn)
     try {
       return await promise

@@ -14,7 +14,10 @@ export function yieldEvery(intervalMs: number): () => Promise<void> | undefined 
   }
 }
 
-/** Resolves when the signals that the process has received have reached their listeners. One iteration of the event loop may not poll for them. */
+/**
+ * Resolves when the signals that the process has received have reached their listeners. It waits
+ * for two iterations of the event loop, because the first may not poll for signals.
+ */
 export async function pendingSignals(): Promise<void> {
   await nextTurn()
   await nextTurn()

@@ -1,10 +1,12 @@
 /**
- * Buffers that are safe in Node's fast calls.
+ * Allocates buffers that are safe to pass to Node's fast API calls, which works around a crash of
+ * Node.
  *
- * V8 keeps a new typed array of up to 64 bytes in its heap. `copy`, `equals`, `compare`, `indexOf`, `write` and the like move
- * it out, which can start a garbage collection, and Node 26.15 aborts if that deoptimizes the caller. Pooled buffers and views
- * are never in the heap. A lint rule refuses the other ways to allocate. An array of a user goes to those calls only as a
- * view or a copy.
+ * V8 keeps a new typed array of up to 64 bytes in its heap. `copy`, `equals`, `compare`, `indexOf`,
+ * `write` and the like move it out, which can start a garbage collection, and Node 26.15 aborts if
+ * that deoptimizes the caller. Pooled buffers and views are never in the heap. A lint rule refuses
+ * the other ways to allocate. An array that a user passes in must reach those calls only as a view
+ * or a copy.
  */
 const MAX_IN_HEAP_BYTES = 64
 
@@ -13,7 +15,10 @@ export function zeroedBuffer(size: number): Buffer<ArrayBuffer> {
   return isInHeap(size) ? Buffer.from(new ArrayBuffer(size)) : Buffer.alloc(size)
 }
 
-/** Replaces `Buffer.allocUnsafeSlow`: the buffer has any contents, and shares its memory with no other. */
+/**
+ * Replaces `Buffer.allocUnsafeSlow`: the buffer may be uninitialized, and shares its memory with no
+ * other.
+ */
 export function unpooledBuffer(size: number): Buffer<ArrayBuffer> {
   return isInHeap(size) ? zeroedBuffer(size) : Buffer.allocUnsafeSlow(size)
 }

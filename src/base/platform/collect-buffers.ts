@@ -1,21 +1,28 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/** Memory outside of the heap after the last collection; that of the codecs stays. */
+/**
+ * The bytes of memory outside V8's heap after the last collection. This is the baseline, because
+ * the codecs' memory is never freed.
+ */
 let collectedAt = 0
 let gc: (() => void) | undefined
 
-/** Collects the garbage of a worker whose buffers have grown by so many bytes. V8 would wait much longer, and a small heap takes milliseconds. */
+/**
+ * Forces a garbage collection in a worker thread if its buffers have grown by more than `bytes`
+ * since the last one. V8 would wait much longer, and collecting a worker's small heap takes only
+ * milliseconds.
+ */
 export function collectBuffersAbove(bytes: number): void {
   if (getHeapStatistics().external_memory <= collectedAt + bytes) return
   if (gc === undefined) {
     setFlagsFromString('--expose-gc')
-    // Another thread may have taken the flag back, and the next call then tries again.
+    // Another thread may have cleared the flag in the meantime. The next call then tries again.
     gc = runInNewContext('globalThis.gc') as (() => void) | undefined
     setFlagsFromString('--no-expose-gc')
   }
   if (gc === undefined) return
-  // The second waits until the buffers that the first has found are freed.
+  // The second collection waits until the buffers that the first has found are freed.
   gc()
   gc()
   collectedAt = getHeapStatistics().external_memory

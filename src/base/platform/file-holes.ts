@@ -4,13 +4,15 @@ import { linuxCalls } from './linux.ts'
 const SEEK_DATA = 3
 const SEEK_HOLE = 4
 
-/** Bytes of a file, without the one at `end`. */
+/** A range of byte positions in a file. `end` is exclusive. */
 export type ByteRange = readonly [start: number, end: number]
 
 /**
- * The parts of a range that are no holes, in order; all of it if the system cannot tell. The descriptor's own position moves.
+ * Returns the parts of a range of a sparse file that hold data and are not holes, in order. Returns
+ * the whole range if the system cannot tell. The call moves the descriptor's file position.
  *
- * The blocks that `stat` counts cannot replace this, because they do not say where the data is, and compression reduces them.
+ * The block count of `stat` cannot replace this, because it does not say where the data is, and
+ * compression reduces it.
  */
 export function dataRangesOf(fd: number, range: ByteRange): ByteRange[] {
   const lseek = linuxCalls()?.lseek

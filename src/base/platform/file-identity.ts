@@ -1,13 +1,19 @@
-/** Tells which file a path names, however it is spelled. Inode numbers are `bigint`, because some file systems use all 64 bits. */
+/**
+ * Finds out which file a path names, however the path is spelled. Inode numbers are `bigint`,
+ * because some file systems use all 64 bits.
+ */
 import { type BigIntStats, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path'
 import { errorCodeOf, isSystemError } from './system-errors.ts'
 
-/** Linux follows no more links than this. */
+/** The maximum number of symbolic links that Linux follows in one path. */
 const MAX_LINKS = 40
 const UNREACHABLE = ['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES', 'EPERM', 'ENAMETOOLONG']
 
-/** Undefined if the path is missing or closed to this user. Whoever opens it says why. */
+/**
+ * Calls `look`, and returns undefined if its path is missing or inaccessible to this user. The code
+ * that later opens the path reports the reason.
+ */
 export function ifReachable<T>(look: () => T): T | undefined {
   try {
     return look()
@@ -17,12 +23,15 @@ export function ifReachable<T>(look: () => T): T | undefined {
   }
 }
 
-/** What a path leads to, after symbolic links. */
+/**
+ * Returns the stats of the file that a path leads to, following symbolic links, or undefined if it
+ * is missing or inaccessible.
+ */
 export function findFile(path: string): BigIntStats | undefined {
   return ifReachable(() => statSync(path, { bigint: true }))
 }
 
-/** What has this name, which may be a symbolic link. */
+/** Like {@link findFile}, but returns the stats of a symbolic link itself. */
 export function findEntry(path: string): BigIntStats | undefined {
   return ifReachable(() => lstatSync(path, { bigint: true }))
 }
@@ -31,7 +40,10 @@ export function isSameFile(a: BigIntStats | undefined, b: BigIntStats | undefine
   return a !== undefined && b !== undefined && a.ino === b.ino && a.dev === b.dev
 }
 
-/** The absolute path without links among its directories. Its last part may be a link, or missing. */
+/**
+ * Returns the absolute path with the symbolic links among its directories resolved. The last
+ * component may be a link, or missing.
+ */
 export function inRealDirectory(path: string): string {
   try {
     return join(realpathSync.native(dirname(path)), basename(path))
@@ -42,7 +54,9 @@ export function inRealDirectory(path: string): string {
   }
 }
 
-/** The path, and then the target of each symbolic link that it leads through. */
+/**
+ * Returns the path, followed by the target of each symbolic link in the chain that starts there.
+ */
 export function linkChain(path: string): string[] {
   const chain = [path]
   for (let link = path; chain.length <= MAX_LINKS && findEntry(link)?.isSymbolicLink() === true;) {

@@ -7,7 +7,7 @@ import { errorCodeOf, systemErrorReason } from './system-errors.ts'
 import { trustOptions } from './trust.ts'
 
 export interface RouteOptions {
-  /** Returns the PEM of the authorities to trust; those of the system by default. */
+  /** Returns the certificate authorities to trust, as PEM. The default is those of the system. */
   readonly authorities?: (() => Buffer) | undefined
 }
 
@@ -15,6 +15,10 @@ export interface RouteOptions {
 export interface RoutedRequest<R> {
   readonly url: URL
   readonly send: (agent: http.Agent) => Promise<R>
+  /**
+   * Extracts Node's response from the result of `send`, so that a proxy's refusal can be
+   * recognized.
+   */
   readonly messageOf: (response: R) => http.IncomingMessage
 }
 
@@ -28,12 +32,15 @@ interface Route {
 const MAX_SOCKETS = 50
 /** An unused connection is closed after this time, as in Node's global agent. */
 const IDLE_MS = 5000
-/** With these statuses a proxy says that it does not forward a request in plain HTTP. A server sends them with JSON or XML. */
+/**
+ * The statuses with which a proxy refuses to forward a plain HTTP request. The server may send them
+ * too, but then with a JSON or XML body.
+ */
 const NOT_FORWARDED = [403, 407, 500, 502, 503, 504]
 
 /** A proxy has not forwarded a request. */
 export class ProxyError extends Error {
-  /** That of the system's error, by which the caller decides whether to try again. */
+  /** The code of the underlying system error, by which the caller decides whether to try again. */
   readonly code: string | undefined
 
   constructor(problem: string, { hostname }: URL, code?: string) {
@@ -43,12 +50,13 @@ export class ProxyError extends Error {
 }
 
 /**
- * Decides for S3, schema registries and token endpoints whom to trust, and whether to use a proxy. A request never goes around the
- * proxy that the environment names for it, because it carries a login.
+ * Chooses the route of each HTTP request to S3, a schema registry or a token endpoint: which proxy
+ * it uses, if any, and which certificate authorities it trusts. A request never bypasses the proxy
+ * that the environment names for it, because the request carries credentials.
  */
 export class HttpRoutes {
   readonly #options: RouteOptions
-  /** By the origin of the server. */
+  /** The route to each server, by the server's origin. */
   readonly #routes = new Map<string, Route>()
   #secureContext: SecureContext | undefined
 
@@ -56,7 +64,10 @@ export class HttpRoutes {
     this.#options = options
   }
 
-  /** Throws what `send` throws, or ProxyError. */
+  /**
+   * Sends a request with the agent of its route. Throws {@link ProxyError} if a request through a
+   * proxy fails, and otherwise the error of `send`.
+   */
   async send<R>({ url, send, messageOf }: RoutedRequest<R>): Promise<R> {
     const route = this.#routes.get(url.origin) ?? this.#routeTo(url)
     this.#routes.set(url.origin, route)
@@ -95,7 +106,10 @@ export class HttpRoutes {
     return { agent: proxyAgent(proxy, url, this.#agentOptions(url, proxy)), proxy: proxy.origin }
   }
 
-  /** The authorities are parsed only if they are needed, and then once for all connections. */
+  /**
+   * Returns the options of an agent that connects to `urls`. The authorities are parsed only if TLS
+   * is needed, and then once for all connections.
+   */
   #agentOptions(...urls: readonly URL[]): https.AgentOptions {
     const { authorities = systemAuthorities } = this.#options
     const pool = { keepAlive: true, maxSockets: MAX_SOCKETS, timeout: IDLE_MS }

@@ -1,16 +1,23 @@
-/** Codecs and hashes that are loaded at their first use, which may be days after the start. */
+/**
+ * Loads the packages of codecs and hashes at their first use, which may be days after the process
+ * has started.
+ */
 import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { nodeRequire, warnIfMoved } from './packaged-files.ts'
 
 const paths = new Map<string, string>()
 
-/** The entry of a package, or an absolute path itself. Throws Node's error; a later call may succeed. */
+/**
+ * Returns the path of a package's entry file. An absolute path resolves to itself. Throws Node's
+ * error, after which a later call may succeed.
+ */
 export function resolvePackage(name: string): string {
   let path = paths.get(name)
   if (path === undefined) {
     warnIfMoved()
-    // Node takes a package.json that it has no descriptor for as missing, for ever.
+    // If Node has no free descriptor to read a package.json, it caches that file as missing for
+    // good. Fail before that happens.
     requireDescriptor()
     paths.set(name, (path = nodeRequire.resolve(name)))
   }

@@ -2,8 +2,9 @@ import { zeroedBuffer } from './allocation.ts'
 import { nodeRequire, packagedFile } from './packaged-files.ts'
 
 /**
- * Calls of Linux that Node has no function for: the module `packages/linux`, for x64 and arm64. Each returns what the call
- * returns, or the negative errno; `os.constants.errno` has the names.
+ * The Linux system calls for which Node has no function. The native module `packages/linux`
+ * provides them for x64 and arm64. Each returns the call's result, or the negative errno, whose
+ * names are in `os.constants.errno`.
  */
 export interface LinuxCalls {
   /** sendfile(2): sends `count` bytes of a file from `position` on; the file's own position stays. */
@@ -12,11 +13,17 @@ export interface LinuxCalls {
   readonly send: (socket: number, bytes: Uint8Array, flags: number) => number
   /** recv(2) */
   readonly recv: (socket: number, bytes: Uint8Array, flags: number) => number
-  /** poll(2): `entries` are of {@link POLL_ENTRY_BYTES} each. -1 waits without a limit. */
+  /**
+   * poll(2). Each of the `entries` takes {@link POLL_ENTRY_BYTES}. A timeout of -1 waits without a
+   * limit.
+   */
   readonly poll: (entries: Uint8Array, timeoutMs: number) => number
   /** fcntl(2), for the commands that take a number or nothing. */
   readonly fcntl: (fd: number, command: number, argument: number) => number
-  /** fcntl(2), for the commands that take a lock: one on the whole file, for writing. Returns its `l_type` after the call. */
+  /**
+   * fcntl(2), for the commands that take a `struct flock`, which is a write lock on the whole file.
+   * Returns its `l_type` after the call.
+   */
   readonly lock: (fd: number, command: number) => number
   /** eventfd(2) */
   readonly eventfd: (initial: number, flags: number) => number
@@ -24,7 +31,7 @@ export interface LinuxCalls {
   readonly syncfs: (fd: number) => number
   /** lseek(2), which finds the holes of a file. */
   readonly lseek: (fd: number, position: number, whence: number) => number
-  /** close(2). Node's own warns of descriptors that it did not open. */
+  /** close(2). Node's own function warns about descriptors that Node did not open. */
   readonly close: (fd: number) => number
   /** socket(2), with the default protocol. */
   readonly socket: (family: number, type: number) => number
@@ -40,7 +47,9 @@ export interface LinuxCalls {
 export const POLL_ENTRY_BYTES = 8
 export const POLLIN = 0x1
 export const POLLOUT = 0x4
-/** Returned without being asked for: an error, and that the other end is closed. */
+/**
+ * `poll` returns this event and the next without being asked: an error, and a peer that has closed.
+ */
 export const POLLERR = 0x8
 export const POLLHUP = 0x10
 
@@ -48,7 +57,10 @@ const F_SETPIPE_SZ = 1031
 
 let calls: LinuxCalls | null | undefined
 
-/** Undefined on other systems, and on processors that the module is not built for. */
+/**
+ * Loads the native module on first use. Returns undefined on other systems, and on processors that
+ * the module is not built for.
+ */
 export function linuxCalls(): LinuxCalls | undefined {
   if (process.platform !== 'linux') return undefined
   if (calls === undefined) calls = load()
@@ -70,7 +82,7 @@ export function enlargePipe(fd: number): void {
   linuxCalls()?.fcntl(fd, F_SETPIPE_SZ, 1024 * 1024)
 }
 
-/** Puts a descriptor to wait for into place `index` of the entries for poll. */
+/** Writes entry number `index` for `poll`: a descriptor, and the events to wait for. */
 export function writePollEntry(entries: Buffer, index: number, fd: number, events: number): void {
   const at = index * POLL_ENTRY_BYTES
   entries.writeInt32LE(fd, at)
@@ -78,12 +90,12 @@ export function writePollEntry(entries: Buffer, index: number, fd: number, event
   entries.writeInt16LE(0, at + 6)
 }
 
-/** What poll has found at place `index`: bits of events, 0 for none. */
+/** Returns the event bits that `poll` has set in entry number `index`, or 0 if there are none. */
 export function polledEvents(entries: Buffer, index: number): number {
   return entries.readInt16LE(index * POLL_ENTRY_BYTES + 6)
 }
 
-/** Waits for one descriptor; returns its events, or 0 after the time or a signal. */
+/** Waits for one descriptor, and returns its events, or 0 after a timeout or a signal. */
 export function pollOne(
   { poll }: Pick<LinuxCalls, 'poll'>,
   fd: number,

@@ -1,17 +1,25 @@
+/**
+ * Loads the WebAssembly module of `packages/loops`, which holds hot loops for scanning and
+ * converting data, written in C. The module is only a fast path: every caller can do the same work
+ * in TypeScript.
+ */
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { packagedFile } from './packaged-files.ts'
 
-/** Writes a number at an address, and returns the address after it. */
+/**
+ * A callback with which the module has JavaScript write a number as text. It writes at the address
+ * `to`, and returns the address after the text.
+ */
 type WriteNumber = (to: number, number: number, isFloat: number) => number
 
-/** The WebAssembly module of `packages/loops`. Each thread has its own. */
+/** An instance of the module. Each thread has its own. */
 export interface Loops {
   /** The exported functions. The caller of a loop declares their types. */
   readonly calls: object
-  /** It never grows, so views of it stay valid. */
+  /** The module's memory. It never grows, so views of it stay valid. */
   readonly memory: ArrayBuffer
-  /** The function that `decode.c` imports. Its caller sets it. */
+  /** The function that `decode.c` imports. The code that calls that loop sets it. */
   writeNumber?: WriteNumber
 }
 
@@ -26,12 +34,18 @@ interface WebAssemblyGlobal {
 
 let loaded: { readonly loops: Loops | undefined } | undefined
 
-/** Loads the module at the first call. Returns undefined where it cannot run, and the caller then does the work in TypeScript. */
+/**
+ * Returns this thread's shared instance, which is loaded at the first call, or undefined if
+ * WebAssembly cannot run here.
+ */
 export function findLoops(): Loops | undefined {
   return (loaded ??= { loops: newLoops() }).loops
 }
 
-/** An instance with a memory of its own, for a loop that keeps something there between its calls. */
+/**
+ * Creates an instance with its own memory, for a loop that keeps state there between calls. Returns
+ * undefined if WebAssembly cannot run here.
+ */
 export function newLoops(): Loops | undefined {
   // The loops share typed arrays with their callers, and WebAssembly is little-endian.
   if (endianness() !== 'LE') return undefined

@@ -1,6 +1,7 @@
 /**
- * The cores and the memory that the system leaves this process. Only `thread-budget.ts` decides by
- * them. Each function takes the root of `/proc` and `/sys`, so that tests can make up a machine.
+ * Finds how many cores and how much memory this process may use, including the limits of cgroups.
+ * Only base/platform/thread-budget.ts makes decisions from these figures. The parameter `root` is
+ * the directory that contains `/proc` and `/sys`, so that tests can simulate a machine.
  *
  * Linux: Documentation/admin-guide/cgroup-v2.rst, cgroup-v1/memory.rst and scheduler/sched-bwc.rst
  */
@@ -9,18 +10,27 @@ import { availableParallelism, cpus, freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
 
 const CGROUP_MOUNT = '/sys/fs/cgroup'
-/** Where the free memory leaves out the cache, at least this share of all memory counts as free. */
+/**
+ * The share of all memory that is assumed to be free on a system that does not count the page cache
+ * as free.
+ */
 const ASSUMED_FREE_SHARE = 1 / 4
 
-/** Reads a file of one cgroup, and gives an empty text if there is none. */
+/** Reads a file of one cgroup, and returns an empty string if the file does not exist. */
 type Cgroup = (name: string) => string
 
-/** The cores of the host, whatever the process may use, for the description of a benchmark. */
+/**
+ * Returns the host's number of cores, regardless of this process's limits, for the description of a
+ * benchmark.
+ */
 export function hostCores(): number {
   return cpus().length
 }
 
-/** Node misses the limits on CPU of a cgroup's parents. */
+/**
+ * Returns the number of cores that this process may use. Node's own figure misses the CPU quotas of
+ * a cgroup's parents.
+ */
 export function usableCores(root: string): number {
   const quotas = cgroupsOf(root, 'cpu').map((read) => {
     const limit = read('cpu.max') || read('cpu.cfs_quota_us') + read('cpu.cfs_period_us')
@@ -31,19 +41,25 @@ export function usableCores(root: string): number {
 }
 
 /**
- * The least that the host and any cgroup leave. Node's own figure for a cgroup counts the page
- * cache as used, with which a broker fills any limit.
+ * Returns the smallest amount of free memory among the host and the process's cgroups. Node's own
+ * figure for a cgroup counts the page cache as used, and a broker's page cache fills any limit.
  */
 export function freeMemoryBytes(root: string): number {
   return Math.max(0, Math.min(freeOfHost(), ...cgroupsOf(root, 'memory').map(freeOfCgroup)))
 }
 
-/** Under such a limit a new thread may be unable to reserve its memory, and V8 then aborts. */
+/**
+ * Whether the process's address space is limited (`ulimit -v`). A new thread may then be unable to
+ * reserve its memory, and V8 aborts.
+ */
 export function limitsAddressSpace(root: string): boolean {
   return /^Max address space +\d/m.test(readSystemFile(root, '/proc/self/limits'))
 }
 
-/** Only Linux and Windows count the cache as free. A Mac in use has next to nothing else. */
+/**
+ * Returns the host's free memory. Only Linux and Windows count the page cache as free, and a busy
+ * Mac has almost no other free memory.
+ */
 function freeOfHost(): number {
   const countsCache = process.platform === 'linux' || process.platform === 'win32'
   return countsCache ? freemem() : Math.max(freemem(), totalmem() * ASSUMED_FREE_SHARE)
@@ -56,10 +72,10 @@ function freeOfCgroup(read: Cgroup): number {
     [...stat.matchAll(new RegExp(`^(?:total_)?${name} (\\d+)`, 'gm'))].at(-1)?.[1]
   const limits = [
     read('memory.max'),
-    // Above this one the system slows down every process of the cgroup.
+    // Above this limit the system throttles every process of the cgroup.
     read('memory.high'),
     read('memory.limit_in_bytes'),
-    // This one includes the parents that a container cannot see.
+    // This limit includes those of the parents that a container cannot see.
     statOf('hierarchical_memory_limit'),
   ].map((text) => Number(text) || Infinity)
   const cached = Number(statOf('active_file') ?? 0) + Number(statOf('inactive_file') ?? 0)
@@ -67,7 +83,7 @@ function freeOfCgroup(read: Cgroup): number {
   return Math.min(...limits) - used
 }
 
-/** The cgroup that the process has for a controller, and each parent that is mounted. */
+/** Returns the process's cgroup for a controller, and each of its ancestors that is mounted. */
 function cgroupsOf(root: string, controller: 'cpu' | 'memory'): Cgroup[] {
   const memberships = readSystemFile(root, '/proc/self/cgroup').matchAll(/^\d+:([^:]*):(.*)$/gm)
   const all = Array.from(memberships, ([, names = '', path = '']) => ({ names, path }))
@@ -82,8 +98,9 @@ function cgroupsOf(root: string, controller: 'cpu' | 'memory'): Cgroup[] {
 }
 
 /**
- * A container without a namespace for cgroups sees its whole path, but has only its own cgroup
- * mounted.
+ * Returns the components of a cgroup's path that lie below the mounted cgroup. A container without
+ * a cgroup namespace sees its whole path, but has only its own cgroup mounted.
+ *
  * @param controller undefined for version 2
  */
 function partsBelowMount(root: string, path: string, controller: string | undefined): string[] {

@@ -4,30 +4,33 @@ import { nodeRequire } from './packaged-files.ts'
 import { countWorker, THREAD_JOBS, type ThreadJob } from './thread-budget.ts'
 import { workerEntry } from './worker-entry.ts'
 
+/** How long after the first failure of a worker `stop` lets the others exit by themselves. */
 const GRACE_MS = 5000
 
 /**
- * Threads that work ahead of a command which gets the same result without them. So it is no error
- * if one cannot start or fails: the command does what no worker has done. `allowedThreads` says how
- * many to start.
+ * A set of worker threads that only speed a command up, and do not affect its result. It is no
+ * error if one cannot start or fails, because the command does whatever no worker has done.
+ * `allowedThreads` (base/platform/thread-budget.ts) says how many to start.
  */
 export class OptionalWorkers {
   readonly #job: ThreadJob
-  /** Each worker that has not ended, with what takes it out of the budget. */
+  /** Each running worker, with the function that removes it from the process's thread budget. */
   readonly #running = new Map<Worker, () => void>()
-  /** Resolves some time after the first failure. */
+  /**
+   * Resolves {@link GRACE_MS} after the first failure of a worker. Undefined if none has failed.
+   */
   #grace: Promise<void> | undefined
 
   constructor(job: ThreadJob) {
     this.#job = job
   }
 
-  /** Those that have not ended. */
+  /** The workers that have not exited. */
   get running(): Worker[] {
     return [...this.#running.keys()]
   }
 
-  /** Starts up to so many workers, and returns them. They keep the process alive. */
+  /** Starts up to `count` workers, and returns them. They keep the process alive. */
   start(count: number): Worker[] {
     const started: Worker[] = []
     try {
@@ -59,8 +62,8 @@ export class OptionalWorkers {
   }
 
   /**
-   * Takes workers that are about to end out of the budget. A synchronous caller may begin its next
-   * job before it hears that they have ended.
+   * Removes workers that are about to exit from the thread budget. A synchronous caller may begin
+   * its next job before their exit events arrive.
    */
   release(): void {
     for (const uncount of this.#running.values()) uncount()

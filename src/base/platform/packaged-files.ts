@@ -1,3 +1,8 @@
+/**
+ * Finds the files that are shipped with kafkats, such as native modules and workers. This is the
+ * only module that asks where the library's code is, because a program's bundler can break
+ * `import.meta.url` and `createRequire`.
+ */
 import { existsSync } from 'node:fs'
 import Module from 'node:module'
 import { dirname, join } from 'node:path'
@@ -6,7 +11,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 /** The URL of the file that has this code. A program's bundler leaves `import.meta` empty if it writes CommonJS. */
 export const HERE: string = import.meta.url ?? pathToFileURL(__filename).href
 
-/** In kafkats, this code runs either from `dist/bundle`, or from `base/platform` in the sources. */
+/**
+ * Whether this code runs from kafkats' own bundle in `dist/bundle`, and not from `base/platform` in
+ * the sources.
+ */
 export const IS_BUNDLED: boolean = /\/bundle\/[^/]+$/.test(HERE)
 
 const ROOT = join(dirname(fileURLToPath(HERE)), IS_BUNDLED ? '../..' : '../../..')

@@ -8,13 +8,18 @@ import { connect as connectTls } from 'node:tls'
 import { getProxyForUrl } from 'proxy-from-env'
 import { isLoopback } from './loopback.ts'
 
-/** This is shorter than the timeouts of requests, so that a silent proxy is named as such. */
+/**
+ * The timeout for connecting to a proxy. It is shorter than the timeouts of requests, so that the
+ * error names an unresponsive proxy.
+ */
 const CONNECT_TIMEOUT_MS = 8000
 
 /**
- * The proxy that `http_proxy`, `https_proxy` and `no_proxy` choose for a URL. Two rules are those of the AWS command line and not of
- * the library: a domain in `no_proxy` covers the hosts in it, and a proxy without a scheme speaks plain HTTP. Loopback has no proxy,
- * because that would reach its own machine.
+ * Returns the proxy that `http_proxy`, `https_proxy` and `no_proxy` choose for a URL, or undefined
+ * for a direct connection. Two rules follow the AWS command line and not the package
+ * `proxy-from-env`: a domain in `no_proxy` covers the hosts in it, and a proxy without a scheme
+ * speaks plain HTTP. A loopback address has no proxy, because the proxy would reach its own
+ * machine.
  */
 export function findProxy({ protocol, host, hostname }: URL): string | undefined {
   if (isLoopback(hostname.replace(/^\[|\]$/g, ''))) return undefined
@@ -38,7 +43,10 @@ export function proxyAgent(proxy: URL, url: URL, options: AgentOptions): Agent {
 
 type Destination = Parameters<HttpsProxyAgent<string>['connect']>[1]
 
-/** The library's own `connect` has no timeout, and prints the request with its login with DEBUG=*. */
+/**
+ * An agent for plain HTTP through a proxy. It replaces the library's `connect`, which has no
+ * timeout, and prints the request with its login under DEBUG=*.
+ */
 class ForwardingAgent extends HttpProxyAgent<string> {
   override connect(): Promise<Socket> {
     const { proxy, connectOpts } = this
@@ -48,7 +56,11 @@ class ForwardingAgent extends HttpProxyAgent<string> {
   }
 }
 
-/** The library uses its authorities only for the proxy, and passes a refusal off as the server's response. */
+/**
+ * An agent for HTTPS through a CONNECT tunnel. It corrects two things: the library uses the given
+ * authorities only for the proxy and not for the server, and it passes the proxy's refusal off as
+ * the server's response.
+ */
 class TunnelAgent extends HttpsProxyAgent<string> {
   override async connect(request: ClientRequest, destination: Destination): Promise<Socket> {
     let status = 0

@@ -7,7 +7,8 @@ import { rootsOnly } from './trust.ts'
  */
 export function systemAuthorities(): Buffer {
   const stores = ['bundled', 'system', 'extra'] as const
-  // Windows also lists intermediates that it does not trust by themselves.
+  // Windows also lists intermediate certificates that it does not trust by themselves, so only root
+  // certificates may end a chain.
   return rootsOnly([...new Set(stores.flatMap((it) => tls.getCACertificates(it)))].join('\n'))
 }
 

@@ -1,9 +1,10 @@
 /**
- * Errors of the operating system and of Node.js, recognized by their `code`. `instanceof Error` is not asked: it is false
- * for an error of another vm realm, and in Jest every error of Node's modules is one.
+ * Recognizes and describes errors of the operating system and of Node.js by their `code`. These
+ * functions avoid `instanceof Error`, which is false for an error from another vm realm, as every
+ * error of Node's modules is under Jest.
  */
 
-/** What the operating system refused, and what to do about it, by the names of `errno`. */
+/** A short reason, and possibly a hint for the user, for each name of an `errno`. */
 const CAUSES: Readonly<Record<string, readonly [reason: string, hint?: string]>> = {
   ENOSPC: ['the disk is full', 'Free space on that disk, or move data off it, and try again.'],
   EDQUOT: ['the disk quota is used up', 'Free space, or ask for a larger quota, and try again.'],
@@ -71,7 +72,7 @@ export function isSystemError(error: unknown): error is SystemError {
   return typeof error === 'object' && error !== null && 'errno' in error
 }
 
-/** The `message` of an error of any realm; anything else as text. */
+/** Returns the `message` of an error from any realm, or any other thrown value as a string. */
 export function messageOf(error: unknown): string {
   if (typeof error === 'object' && error !== null && 'message' in error) {
     if (typeof error.message === 'string') return error.message
@@ -79,12 +80,18 @@ export function messageOf(error: unknown): string {
   return String(error)
 }
 
-/** What went wrong, in a few words that name neither path nor code; the error's own message if its code is not known. */
+/**
+ * Returns the reason for a system error in a few words, without its path or code. For an unknown
+ * code it returns the error's own message.
+ */
 export function systemErrorReason(error: unknown): string {
   return CAUSES[errorCodeOf(error) ?? '']?.[0] ?? messageOf(error)
 }
 
-/** What to do about it, as a sentence; undefined if nothing is known that helps. */
+/**
+ * Returns a sentence that tells the user what to do about a system error, or undefined if there is
+ * no advice for its code.
+ */
 export function systemErrorHint(error: unknown): string | undefined {
   return CAUSES[errorCodeOf(error) ?? '']?.[1]
 }

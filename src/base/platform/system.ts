@@ -1,22 +1,33 @@
-/** What differs between Linux, macOS and Windows and between their file systems, and decides what kafkats does. */
+/**
+ * The differences between Linux, macOS and Windows, and between their file systems, on which
+ * kafkats' behaviour depends.
+ */
 import { readFileSync } from 'node:fs'
 
-/** With these FAT, exFAT, and many shared and mounted file systems refuse a hard link. Windows reports EISDIR for FAT. */
+/**
+ * The error codes with which FAT, exFAT and many shared or mounted file systems refuse a hard link.
+ * Windows reports EISDIR for FAT.
+ */
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EISDIR', 'EINVAL']
 
 export const isWindows = (): boolean => process.platform === 'win32'
 
-/** Windows refuses to sync a directory, and Kafka too does without it there. */
+/**
+ * Whether a directory can be fsynced. Windows refuses that, and Kafka too does without it there.
+ */
 export function syncsDirectories(): boolean {
   return !isWindows()
 }
 
-/** Windows replaces no file that is open, and renames no directory that has one. */
+/**
+ * Whether open files can be renamed. Windows cannot replace a file that is open, or rename a
+ * directory that contains one.
+ */
 export function renamesOpenFiles(): boolean {
   return !isWindows()
 }
 
-/** Windows has access lists instead, and the mode of a file says nothing about who may read it. */
+/** Whether a file's mode says who may read it. Windows uses access control lists instead. */
 export function hasFileModes(): boolean {
   return !isWindows()
 }
@@ -26,7 +37,10 @@ export function lacksHardLinks(code: string | undefined): boolean {
   return code !== undefined && NO_HARD_LINKS.includes(code)
 }
 
-/** The text of a file below `/proc`; undefined if the system has none, as all but Linux. */
+/**
+ * Returns the text of a file below `/proc`, or undefined if it cannot be read, as on all systems
+ * but Linux.
+ */
 export function readProc(name: string): string | undefined {
   try {
     return readFileSync(`/proc/${name}`, 'utf8')

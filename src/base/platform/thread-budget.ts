@@ -5,21 +5,24 @@
 import { freeMemoryBytes, limitsAddressSpace, usableCores } from './machine-limits.ts'
 import type { WorkerName } from './worker-entry.ts'
 
-/** The rest of the free memory is left to the command's own thread, and to a broker beside it. */
+/**
+ * The share of the free memory that workers may use. The rest is left to the command's own thread,
+ * and to a broker on the same machine.
+ */
 const MEMORY_SHARE = 1 / 2
 
 interface WorkerNeeds {
   readonly entry: WorkerName
-  /** What one more worker adds to the peak memory of the process. */
+  /** The bytes that one more worker adds to the peak memory of the process. */
   readonly memoryBytes: number
   /**
    * The size of V8's space for new objects, which bounds the buffers that wait for a collection.
    * The old space gets no limit, because one allocation beyond that can abort the whole process.
    */
   readonly youngHeapMb: number
-  /** More workers would only wait for the caller's thread. */
+  /** The maximum useful number of workers. More would only wait for the caller's thread. */
   readonly maxWorkers: number
-  /** The caller's thread does its share of the work, and so needs a core. */
+  /** Whether the caller's thread does a share of the work, and so needs a core. */
   readonly callerWorks: boolean
 }
 
@@ -29,6 +32,10 @@ const needs = (
   rest: Omit<WorkerNeeds, 'entry' | 'memoryBytes'>,
 ): WorkerNeeds => ({ entry, memoryBytes: memoryMb * 1e6, ...rest })
 
+/**
+ * The kinds of work that use worker threads, each with its worker's name, the megabytes that one
+ * worker takes, and its limits.
+ */
 export const THREAD_JOBS = {
   codec: needs('codec', 60, { youngHeapMb: 1, maxWorkers: 3, callerWorks: true }),
   parquet: needs('piece', 150, { youngHeapMb: 12, maxWorkers: 8, callerWorks: true }),
@@ -43,13 +50,19 @@ export type ThreadJob = keyof typeof THREAD_JOBS
 
 /** The workers that run in this process, in which a program may do several jobs at once. */
 const running = new Set<{ readonly job: ThreadJob }>()
-/** It is measured only while no worker runs, because their memory would otherwise count twice. */
+/**
+ * The memory that all workers may use together. It is measured only while no worker runs, because
+ * their memory would otherwise count twice.
+ */
 let budgetBytes = 0
 
 /**
- * How many threads a job may use beside those that run already; 1 is the caller's alone.
+ * Returns how many threads a job may use, given the workers that run already. 1 means only the
+ * caller's thread.
+ *
  * @param asked the number that the user wants, which overrides the cores and the memory
- * @param root of `/proc` and `/sys`
+ *
+ * @param root the directory that contains `/proc` and `/sys`
  */
 export function allowedThreads(job: ThreadJob, asked?: number, root = '/'): number {
   if (asked === 1 || limitsAddressSpace(root)) return 1

@@ -1,11 +1,12 @@
 /**
- * The timers and clocks that a broker runs on. A broker often shares its process with a test that installs fake
- * timers, and it has to go on as one in a container would. So the real functions are taken once, here, and no other
- * module of the broker uses the global ones.
+ * The timers and clocks that the broker runs on. A broker often shares its process with a test that
+ * installs fake timers, and must keep running in real time, as one in a container would. This
+ * module therefore captures the real functions once, and no other module of the broker uses the
+ * global ones.
  */
 import { performance as realPerformance } from 'node:perf_hooks'
 
-/** What a source of time has, under the names of the globals. */
+/** The timer functions and clocks that can be replaced, under the names of the globals. */
 export type TimerSource = Pick<
   typeof globalThis,
   'clearInterval' | 'clearTimeout' | 'queueMicrotask' | 'setInterval' | 'setTimeout'
@@ -15,8 +16,9 @@ export type TimerSource = Pick<
 }
 
 /**
- * Fake timers may be installed before this module is loaded. Those of Vitest, Jest and Sinon all come from
- * `@sinonjs/fake-timers`, which keeps each replaced function on the fake's `clock`, with `_` before its name.
+ * Returns the real version of a global, even if fake timers were installed before this module was
+ * loaded. The fakes of Vitest, Jest and Sinon all come from `@sinonjs/fake-timers`, which keeps
+ * each replaced function on the fake's `clock`, with `_` before its name.
  */
 function unfaked<Owner, Name extends string & keyof Owner>(owner: Owner, name: Name): Owner[Name] {
   const { clock } = owner[name] as { readonly clock?: Partial<Record<string, Owner[Name]>> }
@@ -32,13 +34,16 @@ const REAL: TimerSource = {
   setInterval: unfaked(globalThis, 'setInterval'),
   setTimeout: unfaked(globalThis, 'setTimeout'),
   Date: { now: realNow.bind(RealDate) },
-  // Most commands never ask, and so need not load the module.
+  // The wrapper defers loading `node:perf_hooks`, which most commands never need.
   performance: { now: () => realPerformance.now() },
 }
 
 let source = REAL
 
-/** For kafkats' own tests, which do want to fake the broker's time. Without an argument the real timers apply again. */
+/**
+ * Replaces the timers, for kafkats' own tests that do want to fake the broker's time. Without an
+ * argument it restores the real timers.
+ */
 export function setTimerSource(next: TimerSource = REAL): void {
   source = next
 }
@@ -71,7 +76,10 @@ export function wallClockMs(): number {
 let lastMs = 0
 let lastTimestamp = 0n
 
-/** {@link wallClockMs} as a bigint. Each append asks, and converting takes V8 longer than reading the clock. */
+/**
+ * Returns {@link wallClockMs} as a bigint. The value is cached, because each append needs it, and
+ * converting takes V8 longer than reading the clock.
+ */
 export function wallClockTimestamp(): bigint {
   const ms = wallClockMs()
   if (ms !== lastMs) lastTimestamp = BigInt((lastMs = ms))
@@ -89,8 +97,10 @@ export function nextTurn(): Promise<void> {
 }
 
 /**
- * Resolves after some time.
- * @param options.signal its abort rejects the promise at once
+ * Resolves after `ms` milliseconds of real time.
+ *
+ * @param options.signal aborting it rejects the promise at once
+ *
  * @param options.ref false lets the process end meanwhile
  */
 export function sleep(

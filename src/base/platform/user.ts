@@ -1,4 +1,7 @@
-/** What is known of the user. In a container there may be no account, no HOME and no SHELL. */
+/**
+ * Finds the current user's home directory and shell. In a container there may be no account, no
+ * HOME and no SHELL.
+ */
 import { homedir, type UserInfo, userInfo } from 'node:os'
 import { win32 } from 'node:path'
 import { isWindows } from './system.ts'
@@ -22,12 +25,15 @@ export function findHomeDirectory(): string | undefined {
 /** The name of the user's shell, such as `bash`, `powershell` or `cmd`. No process is started to find it, so it is a guess. */
 export function userShell(): string {
   const path = process.env['SHELL'] || (isWindows() ? windowsShell() : findAccount()?.shell) || 'sh'
-  // The rules of Windows take both kinds of slash.
+  // `win32.basename` accepts both kinds of slash, so it serves on every system.
   const name = win32.basename(path.toLowerCase(), '.exe')
   return name === 'pwsh' ? 'powershell' : name
 }
 
-/** Git Bash sets MSYSTEM. PowerShell adds the user's own modules to the two directories that Windows sets for every process. */
+/**
+ * Guesses the shell on Windows. Git Bash sets MSYSTEM. PowerShell adds the user's own module
+ * directory to the two that Windows puts into PSModulePath for every process.
+ */
 function windowsShell(): string {
   const { MSYSTEM, PSModulePath = '' } = process.env
   if (MSYSTEM !== undefined) return 'bash'

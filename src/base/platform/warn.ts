@@ -1,4 +1,7 @@
-/** Gives a note to a program that has no callback for it. */
+/**
+ * Emits a note as a process warning. This is the default for a program that has given the library
+ * no callback for notes.
+ */
 export function warn(text: string): void {
   process.emitWarning(text, { type: 'KafkatsWarning', code: 'KAFKATS_LOG_NOTE' })
 }

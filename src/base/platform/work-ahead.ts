@@ -1,19 +1,21 @@
 /**
- * Lets worker threads work ahead of a command's one ordered pass.
+ * Lets worker threads work ahead of a command's pass, which is the one ordered walk in which the
+ * command's own thread makes all decisions.
  *
- * The pass submits lists of numbered tasks, and takes their results in rising order. A task only
+ * The pass submits lists of numbered tasks, and takes their results in ascending order. A task only
  * reads, and gives the same result in any thread. The pass does whatever no worker has done, so a
  * worker that fails or cannot start costs only time, and no result depends on the threads.
  *
  * - Every worker gets every list, and goes through the lists in the order of their submission.
- * - A thread claims the next task of a list on the list's board, which is shared memory. So no task
- *   runs in two workers, and none has to wait for the pass to hand it out.
+ * - A thread claims the next task of a list on the list's board, which is a few counters in shared
+ *   memory. No task therefore runs in two workers, and no worker has to wait for the pass to hand
+ *   one out.
  * - A worker sends each result as a message. The pass can receive it without its event loop,
  *   because the recovery of a log is synchronous.
  * - Workers pause while the results that wait for the pass exceed the limits of their list.
- * - Nobody knows which task a dead worker had. So after a death the pass waits for no result, but
- *   still takes those that have arrived.
- * - Closing terminates the workers, also in the middle of a task.
+ * - It is not known which task a dead worker had claimed. After a worker has died, the pass
+ *   therefore waits for no result, but still takes those that have arrived.
+ * - Closing terminates the workers, even in the middle of a task.
  */
 import type * as Threads from 'node:worker_threads'
 import { OptionalWorkers } from './optional-workers.ts'
@@ -21,46 +23,68 @@ import { nodeRequire } from './packaged-files.ts'
 import type { ThreadJob } from './thread-budget.ts'
 import { nextTurn } from './timers.ts'
 
-/** A result that can be sent to another thread, and about how much memory it takes. */
+/**
+ * The result of a task, which can be sent to another thread, with its approximate size in memory.
+ */
 export interface Done<R> {
-  /** Undefined if the pass has to do the work in its turn, as after an error that it must report. */
+  /**
+   * The result, or undefined if the pass has to do the work itself, as after an error that it must
+   * report.
+   */
   readonly result: R | undefined
   readonly bytes: number
 }
 
-/** @param onProgress takes the bytes of logs that a long task has passed */
+/**
+ * Does the task with the number `index`.
+ *
+ * @param onProgress receives the number of log bytes that a long task has processed so far
+ */
 export type Task<R> = (index: number, onProgress?: (doneBytes: number) => void) => Done<R>
 
 /** A task that only workers run may be asynchronous. */
 type WorkerTask<R> = (...args: Parameters<Task<R>>) => Done<R> | Promise<Done<R>>
 
-/** When workers pause, so that their results do not fill the memory. */
+/** The limits at which workers pause, so that their results do not fill the memory. */
 export interface AheadLimits {
-  /** No thread begins a task ahead of the pass while the results that wait for it take more. */
+  /**
+   * No thread begins a task ahead of the pass while the results that the pass has yet to take
+   * exceed this many bytes.
+   */
   readonly waitingBytes: number
-  /** No worker begins a task while the pass is too busy to receive so many results. */
+  /**
+   * No worker begins a task while this many results have been sent that the pass has not yet
+   * received.
+   */
   readonly unreceivedCount: number
 }
 
 const LIMITS: AheadLimits = { waitingBytes: 16 * 1024 * 1024, unreceivedCount: Infinity }
-/** A synchronous pass does at most so many later tasks while a worker has the one that it needs. */
+/**
+ * The maximum number of later tasks that a synchronous pass does while a worker has the task that
+ * it needs.
+ */
 const MAX_LATER_TASKS = 8
 
-/** What a worker gets of a list. */
+/** The message that describes a list of tasks to a worker. */
 export interface AheadOrder<J> {
   readonly id: number
   /** Plain data, from which the worker makes the task. */
   readonly job: J
   readonly count: number
   readonly limits: AheadLimits
+  /**
+   * The counters in shared memory with which the threads coordinate. See `NEXT` and the constants
+   * beside it.
+   */
   readonly board: Int32Array
 }
 
-/** What a worker sends about a task: its progress, and at last its result. */
+/** A worker's message about a task: its progress in bytes, or finally its result. */
 export type Answer<R> = readonly [listId: number, index: number, news: number | Done<R>]
 
 /**
- * The words of a board.
+ * The indexes of the counters on a list's board.
  *
  *   NEXT         the task after the last one that was claimed
  *   NEEDED       the task that the pass is at; it has taken or skipped all earlier ones
@@ -77,7 +101,10 @@ const threads = (): typeof Threads => nodeRequire('node:worker_threads') as type
 /** The workers of one pass. The owner awaits {@link close}. */
 export class WorkAhead {
   readonly #workers: OptionalWorkers
-  /** Each worker has a channel, because the messages of a `Worker` arrive only as events. */
+  /**
+   * A message channel to each worker. The `Worker`'s own channel would not do, because its messages
+   * arrive only as events.
+   */
   readonly #ports: Threads.MessagePort[] = []
   /** The lists with tasks that the pass has yet to take, by their ids. */
   readonly #lists = new Map<number, TaskList<unknown>>()
@@ -94,7 +121,8 @@ export class WorkAhead {
 
   /**
    * Starts more workers, which get the lists that are submitted afterwards.
-   * @param count must be within what `allowedThreads` gives
+   *
+   * @param count must be within the number that `allowedThreads` returns
    */
   start(count: number): void {
     for (const worker of this.#workers.start(count)) {
@@ -109,7 +137,10 @@ export class WorkAhead {
     }
   }
 
-  /** Offers the tasks below `count` to the workers, which make them from `job`. */
+  /**
+   * Offers the tasks 0 to `count` - 1 to the workers, which construct them from the plain data
+   * `job`.
+   */
   submit<R>(job: unknown, count: number, limits: Partial<AheadLimits> = {}): TaskList<R> {
     const id = ++this.#lastId
     const board = new Int32Array(new SharedArrayBuffer(BOARD_WORDS * Int32Array.BYTES_PER_ELEMENT))
@@ -148,7 +179,7 @@ export class WorkAhead {
   }
 }
 
-/** What a list needs of its {@link WorkAhead}. */
+/** The functions that a {@link TaskList} needs from its {@link WorkAhead}. */
 interface ListOwner {
   /** Whether a result that has not arrived is worth waiting for. */
   mayAnswer(): boolean
@@ -162,7 +193,10 @@ interface ListOwner {
  */
 export class TaskList<R> {
   readonly order: AheadOrder<unknown>
-  /** The bytes of logs that workers have passed in the tasks which the pass has yet to take. */
+  /**
+   * The log bytes that workers have processed in the tasks which the pass has yet to take, for a
+   * progress display.
+   */
   doneBytes = 0
   readonly #owner: ListOwner
   readonly #done = new Map<number, Done<R>>()
@@ -189,7 +223,10 @@ export class TaskList<R> {
     return this.#done.has(index)
   }
 
-  /** Keeps a task from the workers, and skips it. Returns false if a thread has claimed it. */
+  /**
+   * Skips a task before any worker starts it, so that the pass can do it itself. Returns false if a
+   * thread has claimed it already.
+   */
   withdraw(index: number): boolean {
     const { board } = this.order
     const next = Atomics.load(board, NEXT)
@@ -199,7 +236,8 @@ export class TaskList<R> {
   }
 
   /**
-   * Resolves to the result of a task.
+   * Resolves to the result of a task, or to undefined if the pass has to do the work itself.
+   *
    * @param task lets this thread do the task, or later ones while a worker has it
    */
   async take(index: number, task?: Task<R>): Promise<R | undefined> {
@@ -216,8 +254,9 @@ export class TaskList<R> {
   }
 
   /**
-   * Returns the result of a short task to a synchronous pass. Such a pass would not hear that a
-   * worker has died, so it never waits: it does a few later tasks, and then gives the result up.
+   * Returns the result of a short task to a synchronous pass, or undefined if the pass has to do
+   * the work itself. Such a pass would not notice that a worker has died, so it never waits: it
+   * does a few later tasks, and then gives up on the result.
    */
   takeNow(index: number, task: Task<R>): R | undefined {
     this.#advanceTo(index)
@@ -228,9 +267,11 @@ export class TaskList<R> {
   }
 
   /**
-   * Returns the result of a long task to a walk that must stay free to show progress and to be
-   * interrupted. It yields 0 until a worker is done, and the walk awaits {@link ready} each time.
-   * @param index undefined for work that is no task
+   * Returns the result of a long task to a pass that is a generator, and must stay free to show
+   * progress and to be interrupted. This yields 0 until a worker is done, and the caller awaits
+   * {@link ready} each time.
+   *
+   * @param index undefined for work that was not submitted as a task
    */
   *waitFor(index: number | undefined): Generator<number, R | undefined, void> {
     if (index === undefined) return undefined
@@ -263,7 +304,7 @@ export class TaskList<R> {
     this.wake()
   }
 
-  /** Lets a pass that waits look again. */
+  /** Wakes the pass if it is waiting, so that it checks for its result again. */
   wake(): void {
     this.#news?.resolve()
     this.#news = undefined
@@ -356,7 +397,7 @@ export async function runTasks<R>(
       const done = await task(index, (doneBytes) => port.postMessage([id, index, doneBytes]))
       return [id, index, counted(order, done)]
     } catch {
-      // The pass meets the same error in its turn, and reports it.
+      // The pass will get the same error when it does the work itself, and report it.
       return [id, index, { result: undefined, bytes: 0 }]
     }
   }
@@ -390,6 +431,7 @@ function claim({ board, count, limits }: AheadOrder<unknown>): number | undefine
   }
 }
 
+/** Adds the size of a result to the board's total of waiting results, and returns the result. */
 function counted<R>({ board }: AheadOrder<unknown>, done: Done<R>): Done<R> {
   Atomics.add(board, WAITING_KIB, kibOf(done))
   return done

@@ -1,6 +1,6 @@
 /**
- * Workers are started by name, because their files lie elsewhere in the bundle than in the sources.
- * This file lists them, and finds their files in either place.
+ * Lists the worker modules by name, and finds their files. Workers are started by name because
+ * their files have different paths in the bundle and in the sources.
  */
 import { HERE, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
 
@@ -37,7 +37,7 @@ export const workerFiles = {
   },
 }
 
-/** What `new Worker` takes to run a worker in a thread. */
+/** Returns the URL to pass to `new Worker` for a worker. */
 export function workerEntry(name: WorkerName): URL {
   const file = workerFiles.locate(name)
   // A thread inherits --input-type from a program such as `node --input-type=module -e`, and then refuses to start from a file.
