@@ -24,7 +24,9 @@ import { ProtocolWriter } from './writer.ts'
  * Kafka: coordinator/common/runtime/CoordinatorRecordSerde.java, coordinator/group/generated/CoordinatorRecordType.java
  */
 const KEY_VERSION = 0
-/** Most keys fit with their values. */
+/**
+ * The initial size of the buffer for one record. Most keys fit into it together with their values.
+ */
 const RECORD_CAPACITY = 128
 
 /** A record as stored in a topic. */
@@ -69,7 +71,7 @@ export interface VersionedMessage {
   readonly value: unknown
 }
 
-/** Any record of a coordinator; a null value deletes what the key names. */
+/** A decoded record of any coordinator. A null value is a tombstone for the key. */
 export interface CoordinatorMessages {
   /** The name in front of `Key` and `Value`, such as `OffsetCommit`. */
   readonly type: string
@@ -78,7 +80,8 @@ export interface CoordinatorMessages {
 }
 
 /**
- * Undefined for a type that is not known, which a coordinator passes over.
+ * Decodes a coordinator's record. Returns undefined for an unknown type, which a coordinator skips.
+ *
  * @throws MalformedMessageError, UnsupportedVersionError for a value that a newer Kafka wrote
  */
 export function readCoordinatorRecord(
@@ -115,7 +118,10 @@ function write(
   return { key: both.subarray(0, keyBytes), value: both.subarray(keyBytes) }
 }
 
-/** A record of `__consumer_offsets`; undefined for a type that is not known, which a coordinator passes over. */
+/**
+ * Decodes a record of `__consumer_offsets`. Returns undefined for an unknown type, which a
+ * coordinator skips.
+ */
 export function readGroupRecord(record: CoordinatorRecord): GroupRecord | undefined {
   const found = readCoordinatorRecord(GROUP_CODECS, record)
   if (found === undefined) return undefined
@@ -123,7 +129,11 @@ export function readGroupRecord(record: CoordinatorRecord): GroupRecord | undefi
   return { type, key: key.value, value: value?.value ?? null } as GroupRecord
 }
 
-/** @param version of the value; ignored if the value is null */
+/**
+ * Encodes a record of `__consumer_offsets`.
+ *
+ * @param version the version of the value, which is ignored if the value is null
+ */
 export function writeGroupRecord(record: GroupRecord, version: number): CoordinatorRecord {
   const { key, value } = GROUP_RECORDS[record.type]
   const codecs = {

@@ -26,9 +26,15 @@ import { ProtocolWriter, type Records, sizeOf, type Tail } from './writer.ts'
  */
 export const FRAME_SIZE_BYTES = 4
 
-/** As much of a response is written in one step, and data that is as long is not copied: both can be hundreds of MB. */
+/**
+ * The bytes of a response that are written in one step, and the length from which data is
+ * referenced instead of copied. A response, and the data in it, can be hundreds of MB.
+ */
 const PIECE_BYTES = 65_536
-/** Shorter data in a request is copied, because that costs less than a chunk of its own. */
+/**
+ * The length from which data in a request is referenced instead of copied. Copying shorter data
+ * costs less than a chunk of its own.
+ */
 const UNCOPIED_BYTES = 4096
 
 export type { RequestHeader }
@@ -45,15 +51,16 @@ export function responseHeaderVersion(api: Api, apiVersion: number): number {
 export interface RequestStart {
   readonly api: Api
   readonly header: RequestHeader
-  /** Positioned at the body. */
+  /** A reader that is positioned at the body. */
   readonly reader: ProtocolReader
 }
 
 /**
- * The header of a request, and a reader at its body. The version is not compared with what the api has: reading the body
- * does that, and ApiVersions is answered in any version.
+ * Reads the header of a request, and returns it with a reader at the body. The version is not
+ * checked here: reading the body does that, and ApiVersions is answered in any version.
  *
- * @param frame the bytes after the size; what is read from it are views of it
+ * @param frame the bytes after the size. Buffers that are read from it are views of it.
+ *
  * @throws MalformedMessageError if the header does not parse, or the api key is not one of Kafka's
  */
 export function readRequestStart(frame: Buffer): RequestStart {
@@ -69,19 +76,29 @@ export function readRequestStart(frame: Buffer): RequestStart {
   return { api, header, reader }
 }
 
-/** What a request is answered with, in the order in which it is sent: bytes, and large data and slices of records between them. */
+/**
+ * An encoded response, as chunks in the order in which they are sent: encoded bytes, and between
+ * them large data and slices of log files, which are not copied.
+ */
 export interface ResponseFrame {
   readonly chunks: readonly Records[]
-  /** Follows the chunks; only with `keptBytes`. */
+  /**
+   * The rest of the response, which follows the chunks and is encoded only as it is sent. It exists
+   * only with the option `keptBytes`.
+   */
   readonly tail?: Tail | undefined
-  /** Bytes of all of it: the size before it, and as many bytes as that states. */
+  /** The size of the whole frame, including the size prefix and the tail. */
   readonly totalBytes: number
 }
 
 /**
- * A whole response: size, header of the right version, body.
- * @param options.keptBytes no more than about so many are held at a time: the rest is the frame's tail
- * @returns a long response as steps, which write some 64 KiB each
+ * Encodes a whole response: its size, a header of the right version, and the body.
+ *
+ * @param options.keptBytes roughly the most encoded bytes to keep in memory at a time. The rest
+ * becomes the frame's tail.
+ *
+ * @returns the frame, or for a long response a generator that returns the frame and yields after
+ * about every 64 KiB
  */
 export function writeResponseInSteps<T>(
   message: Message<T>,
@@ -108,7 +125,11 @@ function* rest(writer: ProtocolWriter, keptBytes?: number): Generator<void, Resp
   return frameOf(writer, chunks, tail)
 }
 
-/** @param writer began the frame */
+/**
+ * Completes a frame by filling in its size prefix.
+ *
+ * @param writer the writer that began the frame
+ */
 function frameOf(writer: ProtocolWriter, chunks: readonly Records[], tail?: Tail): ResponseFrame {
   let totalBytes = tail?.sizeInBytes ?? 0
   for (const chunk of chunks) totalBytes += sizeOf(chunk)
@@ -128,7 +149,10 @@ export function writeResponse<T>(
   }
 }
 
-/** A whole request, as a client sends it: size, header of the right version, body. */
+/**
+ * Encodes a whole request, as a client sends it: its size, a header of the right version, and the
+ * body.
+ */
 export function writeRequest<T>(
   message: Message<T>,
   request: {
@@ -164,7 +188,7 @@ export function* writeRequestInSteps<T>(
   writeUnsizedRequest(writer, ...request)
   const { chunks } = yield* rest(writer)
   const frame = Buffer.concat(chunks as readonly Buffer[])
-  // Sending copies it again.
+  // Sending copies the frame again, so let other work run between the two copies.
   yield
   return frame
 }
@@ -184,7 +208,11 @@ function writeUnsizedRequest<T>(
   message.write(writer, value, apiVersion)
 }
 
-/** A response as a client reads it. @param frame the bytes after the size */
+/**
+ * Decodes a response, as a client receives it.
+ *
+ * @param frame the bytes after the size
+ */
 export function readResponse<T>(
   message: Message<T>,
   frame: Buffer,
@@ -195,7 +223,10 @@ export function readResponse<T>(
   return { correlationId: header.correlationId, value: message.read(reader, apiVersion) }
 }
 
-/** The value of {@link readResponse}, with pauses in its long arrays. */
+/**
+ * Decodes the body of a response like {@link readResponse}, but yields regularly within long
+ * arrays.
+ */
 export function* readResponseInSteps<T>(
   message: Message<T>,
   frame: Buffer,

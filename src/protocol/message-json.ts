@@ -2,7 +2,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { MessageShape } from './message-shape.ts'
 import { CONDITIONAL_FIELDS } from './messages/record-fields.ts'
 
-/** A message inside a field of bytes. */
+/**
+ * A message that was decoded from a bytes field of another message. {@link messageToJson} prints it
+ * as nested JSON instead of base64.
+ */
 export class EmbeddedMessage {
   readonly #message: MessageShape
   readonly #value: unknown
@@ -20,12 +23,13 @@ export class EmbeddedMessage {
 }
 
 /**
- * A record's message as JSON text, as Kafka's converters print it: fields in the schema's order, without those that the
- * version lacks and tagged ones at their default; bytes in base64, int64 with all digits.
+ * Formats a record's message as JSON, as Kafka's converters print it. Fields are in the schema's
+ * order, without those that the version lacks and without tagged fields at their default. Bytes are
+ * in base64, and an int64 has all its digits.
  *
  * Kafka: generator/.../JsonConverterGenerator.java, and Jackson's rules for text and floats
  *
- * @param message any but a request or response
+ * @param message any message except a request or a response
  */
 export function messageToJson(message: MessageShape, value: unknown, version: number): string {
   return toJson(value, version, message.name)
@@ -79,7 +83,7 @@ function quoted(text: string): string {
   return `"${escaped}"`
 }
 
-/** As Java's Double.toString: 5.0, 0.25, 1.0E7, 1.0E-4. */
+/** Formats a number as Java's `Double.toString` does: 5.0, 0.25, 1.0E7, 1.0E-4. */
 function javaDouble(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`
   if (value === 0) return Object.is(value, -0) ? '-0.0' : '0.0'

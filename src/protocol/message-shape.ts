@@ -1,6 +1,6 @@
 import { UnsupportedVersionError } from '../base/errors.ts'
 
-/** What a message is for: the `type` of its schema. */
+/** The `type` of a message's schema in Kafka, which says what the message is for. */
 export type MessageType =
   | 'request'
   | 'response'
@@ -10,7 +10,9 @@ export type MessageType =
   | 'coordinator-key'
   | 'coordinator-value'
 
-/** A message without its codec: what the reader and the writer have to know of it. */
+/**
+ * The description of a message without its codec, which is all that the reader and the writer need.
+ */
 export interface MessageShape {
   /** As in Kafka's schema, such as `FetchRequest`. */
   readonly name: string
@@ -23,11 +25,16 @@ export interface MessageShape {
   readonly flexibleFrom: number
 }
 
-/** How a field is left out of a record, or written. */
+/**
+ * A field that needs special treatment when a record is printed as JSON (protocol/message-json.ts):
+ * it may be left out, or it is a float.
+ */
 export interface ConditionalField {
-  /** First and last version that has it; absent if all do. */
+  /**
+   * The first and last version that have the field, both included. Absent if all versions have it.
+   */
   readonly versions?: readonly [first: number, last: number]
-  /** Of a tagged field, which is left out at this value. */
+  /** The default of a tagged field. The field is left out if it has this value. */
   readonly default?: unknown
   readonly isFloat?: boolean
 }

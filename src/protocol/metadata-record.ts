@@ -18,7 +18,10 @@ import { ProtocolWriter } from './writer.ts'
  * Kafka: server/common/serialization/AbstractApiMessageSerde.java
  */
 const FRAME_VERSION = 1
-/** Of a partition, the most frequent record. */
+/**
+ * The initial size of the buffer for one record. It fits a partition's record, which is the most
+ * frequent kind.
+ */
 const RECORD_CAPACITY = 96
 
 /** The codecs of a topic's records, by type. */
@@ -43,22 +46,26 @@ export type VersionedMetadataRecord = MetadataRecord & { readonly version: numbe
 export interface NewerMetadataRecord {
   readonly type: number
   readonly version: number
-  /** Of a type that is known. */
+  /** The name of the record's type, or undefined if the type is unknown. */
   readonly name: string | undefined
-  /** The newest known version of that type. */
+  /** The newest known version of the type, or undefined if the type is unknown. */
   readonly knownVersion: number | undefined
 }
 
-/** What {@link readAnyMetadataRecord} found: the record as far as it is known, and whether a newer Kafka wrote it. */
+/**
+ * The result of {@link readAnyMetadataRecord}: the record as far as it is known, and whether a
+ * newer Kafka wrote it.
+ */
 export interface AnyMetadataRecord {
-  /** Undefined for an unknown type. */
+  /** The decoded record, or undefined for an unknown type. */
   readonly record: VersionedMetadataRecord | undefined
   readonly newer: NewerMetadataRecord | undefined
 }
 
 /**
- * The record in a value; undefined for a type that is not known.
- * @throws MalformedMessageError, UnsupportedVersionError for a version that is not known
+ * Decodes the value of a record. Returns undefined for an unknown type.
+ *
+ * @throws MalformedMessageError, UnsupportedVersionError for an unknown version
  */
 export function readFramedRecord(
   codecs: FramedCodecs,
@@ -116,7 +123,11 @@ function startOf(
   return { reader, type, version, message: codecs.get(type) }
 }
 
-/** @param asVersion the version to read it in; `version` is the one that it names */
+/**
+ * Reads a message, and checks that no bytes follow it.
+ *
+ * @param asVersion the version to read it in, whereas `version` is the one that the record declares
+ */
 function readWhole(
   reader: ProtocolReader,
   message: Message<unknown>,
@@ -130,7 +141,11 @@ function readWhole(
   return record as VersionedMetadataRecord
 }
 
-/** @param version of the message; the one that the cluster's metadata.version asks for */
+/**
+ * Encodes a metadata record.
+ *
+ * @param version the message version that the cluster's metadata.version requires
+ */
 export function writeMetadataRecord(record: MetadataRecord, version: number): Buffer {
   const message = METADATA_RECORDS[record.type] as Message<unknown>
   const writer = new ProtocolWriter(RECORD_CAPACITY)

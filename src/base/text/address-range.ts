@@ -1,21 +1,26 @@
+/**
+ * Parses IP addresses and CIDR ranges by the rules of Java and Kafka, for the hosts that ACLs name.
+ */
+
 /** An IPv4 or IPv6 address as a number. */
 export interface IpAddress {
   readonly bits: 32 | 128
   readonly value: bigint
 }
 
-/** The addresses whose first `prefixLength` bits are those of this one. */
+/** A CIDR range: all addresses whose first `prefixLength` bits equal those of `value`. */
 export interface AddressRange extends IpAddress {
   readonly prefixLength: number
 }
 
 const IPV6_GROUPS = 8
-/** The first 96 bits of an IPv4 address in the notation of IPv6. */
+/** The first 96 bits of an IPv4-mapped IPv6 address. */
 const MAPPED_PREFIX = 0xffffn
 
 /**
- * A range such as `10.0.0.0/8` or `2001:db8::/32`; undefined for any other text. The spellings are
- * those that Java takes, so `010` is decimal, and `::ffff:10.0.0.0/104` is no range.
+ * Parses a range such as `10.0.0.0/8` or `2001:db8::/32`, and returns undefined for any other text.
+ * It accepts the same spellings as Java, so `010` is decimal, and `::ffff:10.0.0.0/104` is not a
+ * range.
  *
  * Kafka: server/authorizer/internals/CidrUtils.java
  */
@@ -27,14 +32,20 @@ export function parseAddressRange(text: string): AddressRange | undefined {
   return prefixLength > address.bits ? undefined : { ...address, prefixLength }
 }
 
-/** Undefined for a text that is no address. The zone of an IPv6 address is left out. */
+/**
+ * Parses an IP address, and returns undefined for any other text. The zone of an IPv6 address is
+ * ignored.
+ */
 export function parseIpAddress(text: string): IpAddress | undefined {
   const isIpv6 = text.includes(':')
   const value = isIpv6 ? ipv6Value(text) : ipv4Value(text)
   return value === undefined ? undefined : { bits: isIpv6 ? 128 : 32, value }
 }
 
-/** The same text for all spellings of a range, and for all addresses in it. */
+/**
+ * Returns a key that is the same for all spellings of a range, whichever of its addresses they
+ * name.
+ */
 export function rangeKey({ bits, value, prefixLength }: AddressRange): string {
   return `${bits} ${(value >> BigInt(bits - prefixLength)).toString(16)}/${prefixLength}`
 }

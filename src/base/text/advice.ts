@@ -1,15 +1,21 @@
 /**
- * Hints that keep their commands as data. The code that finds damage knows which command helps. Only its callers know how the user
- * wrote the directory, which other replicas there are, and whether the files are on a disk.
+ * Builds hints, which tell the user what to do about an error or a finding, so that the commands in
+ * them stay data until they are printed. The code that finds damage knows which command helps. Only
+ * its callers know how the user wrote the directory, which other replicas there are, and whether
+ * the files are on a disk. They supply that as a {@link HintPlace}.
  */
 import type { KafkatsError } from '../errors.ts'
 import type { Advice, HintCommand, HintPart } from '../hint-parts.ts'
 import { shellQuoted } from './shell-quoted.ts'
 
 const DISK_STEP = 'unpack or download the files first, because repairs work only on a disk'
+/** The placeholder for a partition directory that the user has to create before a repair. */
 const NEW_DIRECTORY = 'TOPIC-0'
 
-/** What is known about the file that a hint is for. Each function is called only if a command needs its answer. */
+/**
+ * The facts about the file that a hint concerns. Each function is called only if a command needs
+ * its answer.
+ */
 export interface HintPlace {
   /** The partition directory or the log directory. */
   readonly dir?: () => string
@@ -17,15 +23,24 @@ export interface HintPlace {
   readonly replicas?: () => readonly string[]
   /** Whether the file is in an archive or a bucket. */
   readonly isInStore?: () => boolean
-  /** Whether a crash has left the lock of this log directory, or of that of this partition. */
+  /**
+   * Whether a crash has left a broker's lock file in `dir`, or in its log directory if `dir` is a
+   * partition directory.
+   */
   readonly hasStaleLock?: (dir: string) => boolean
-  /** Of a stream or a renamed file, the name without which no repair takes it. */
+  /**
+   * Kafka's name for a standalone file, which is a stream or a renamed file. A repair accepts the
+   * file only under that name.
+   */
   readonly kafkaName?: string
-  /** The partition was joined from renamed files, which no repair takes either. */
+  /**
+   * Whether the partition was assembled from several renamed files, which a repair does not accept
+   * either.
+   */
   readonly isJoined?: boolean
 }
 
-/** A command for {@link advice}. */
+/** Creates a `kafkats` command to embed in an {@link advice} template. */
 export function kafkats(
   name: HintCommand['name'],
   options: Omit<HintCommand, 'name'> = {},
@@ -33,7 +48,10 @@ export function kafkats(
   return { name, ...options }
 }
 
-/** Makes a hint of a template with commands and other hints in it. Spread the result into the options of an error. */
+/**
+ * A template tag that makes a hint of text with embedded commands and other hints. Spread the
+ * result into the options of an error.
+ */
 export function advice(
   texts: TemplateStringsArray,
   ...values: readonly (HintPart | Advice)[]
@@ -42,7 +60,7 @@ export function advice(
   return { hint: hintText(hintParts), hintParts }
 }
 
-/** The hint of an error with its commands, for another error or a finding. */
+/** Returns the hint of an error with its commands, for reuse in another error or a finding. */
 export function adviceOf(error: KafkatsError): Advice | undefined {
   const { hint, hintParts } = error
   return hint === undefined ? undefined : { hint, hintParts }
@@ -54,7 +72,7 @@ export function partsOf(value: HintPart | Advice): readonly HintPart[] {
   return hintParts.length === 0 ? [hint] : hintParts
 }
 
-/** Words a hint, with commands that can be pasted as far as `place` is known. */
+/** Renders a hint as text. Its commands are ready to paste as far as `place` is known. */
 export function hintText(parts: readonly HintPart[], place: HintPlace = {}): string {
   const text = parts
     .map((part) => (typeof part === 'string' ? part : commandText(part, place)))
@@ -67,7 +85,10 @@ export function hintText(parts: readonly HintPart[], place: HintPlace = {}): str
   return hasRepair && place.isInStore?.() === true ? `${text}; ${DISK_STEP}` : text
 }
 
-/** The other commands only read, so they also take archives, buckets and renamed files. */
+/**
+ * Whether a command is a repair, which needs Kafka's files on a disk. The other commands only read,
+ * so they also accept archives, buckets and renamed files.
+ */
 function isRepair(name: HintCommand['name']): boolean {
   return name !== 'verify' && name !== 'copy'
 }

@@ -22,24 +22,29 @@ export async function parseCharset(name: string): Promise<string> {
   })
 }
 
-/** Bytes that are not text in their charset. */
+/** The input has bytes that are not valid in its charset. */
 export class CharsetError extends InvalidArgumentError {}
 
 /**
- * Converts a text to UTF-8 without a byte order mark, chunk by chunk. No character is ever replaced: `push` and `end` return the
- * text before a fault and then throw {@link CharsetError}.
+ * Converts a text to UTF-8 without a byte order mark, chunk by chunk. No invalid character is ever
+ * replaced: `push` and `end` throw {@link CharsetError}. If the input is UTF-8, they first yield
+ * the lines before the invalid one.
  */
 export class Utf8Converter {
   readonly #decoder: InstanceType<typeof TextDecoder>
-  /** UTF-32, and UTF-16 without a mark, are decoded without an error, but then have NULs. */
+  /**
+   * Whether the first line is still being checked for NULs. UTF-32, and UTF-16 without a byte order
+   * mark, decode without an error, but then contain NULs.
+   */
   #refusesNul: boolean
   #isAtStart = true
-  /** A character of UTF-8 that the last chunk has cut. */
+  /** The first bytes of a UTF-8 character that the previous chunk ended in. */
   #held = Buffer.alloc(0)
 
   /**
    * @param start the first bytes of the text, with the whole of its byte order mark
-   * @param charset of a text without a mark, from {@link parseCharset}
+   *
+   * @param charset the charset to assume if there is no byte order mark, from {@link parseCharset}
    */
   constructor(start: Uint8Array, charset?: string) {
     this.#decoder = new TextDecoder(getBOMEncoding(start) ?? charset ?? 'utf-8', { fatal: true })
@@ -88,7 +93,7 @@ export class Utf8Converter {
   }
 }
 
-/** Where the bytes end without a last character of UTF-8 that is cut off. */
+/** Returns the length of `bytes` without an incomplete UTF-8 character at their end. */
 function endOfWholeCharacters(bytes: Buffer): number {
   for (let at = bytes.length - 1; at >= Math.max(0, bytes.length - 3); at--) {
     const byte = bytes[at] ?? 0

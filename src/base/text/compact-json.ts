@@ -9,8 +9,9 @@ import {
 } from './json-scan.ts'
 
 /**
- * JSON without the blanks between its parts: `json` itself if it has none. Numbers and texts stay as they are written. Undefined if it
- * is not JSON. It takes no more memory than the result and a byte for each level, whatever the JSON holds.
+ * Returns JSON without the whitespace between its tokens, `json` itself if it has none, or
+ * undefined if it is not valid JSON. Numbers and strings stay as they are written. Whatever the
+ * input, the function needs memory only for the result and one byte for each level of nesting.
  */
 export function compactJson(json: Buffer): Buffer | undefined {
   const { length } = json
@@ -22,7 +23,10 @@ export function compactJson(json: Buffer): Buffer | undefined {
   return compact.subarray(0, writeWithoutBlanks(json, 0, length, compact, 0))
 }
 
-/** Writes a range of checked JSON, and returns the position after it. */
+/**
+ * Copies a range of valid JSON to `position` in `to` without its whitespace, and returns the
+ * position after it.
+ */
 function writeWithoutBlanks(
   json: Buffer,
   start: number,

@@ -13,16 +13,20 @@
 const DATE_TIME =
   /^(\d{4})[-/](\d\d?)[-/](\d\d?)(?:(?:T| +)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?(?:Z|UTC|GMT)| ?(?:UTC|GMT)?([+-])(\d\d)(?::?(\d\d)(?::?(\d\d))?)?(?: [A-Z]{3,5})?)?)?$/i
 const WITHOUT_SEPARATORS = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)/i
-/** The name of a zone says nothing that the offset before it does not. */
+/**
+ * Matches Java's zone name, such as `[Europe/Paris]`. It is ignored, because the offset before it
+ * already fixes the time.
+ */
 const ZONE_NAME = /(?<=Z|[+-]\d\d:\d\d)\[[\w/+-]+\]$/
 
 const DAY_MS = 86_400_000
-/** The calendar repeats after 400 years, which have this many days. */
+/** The number of days in 400 years, after which the calendar repeats. */
 const CYCLE_DAYS = 146_097
 
 /**
- * Milliseconds since 1970 from a date and time as text, for flags and files alike; undefined for any other text, and for a day that
- * does not exist. A time without a zone is in UTC, and digits below a millisecond are dropped.
+ * Parses a date and time, from a flag or a file, to milliseconds since 1970. Returns undefined for
+ * any other text, and for a day that does not exist. A time without a zone is in UTC, and digits
+ * below a millisecond are dropped.
  */
 export function parseDateTime(text: string): number | undefined {
   const match =
@@ -31,7 +35,8 @@ export function parseDateTime(text: string): number | undefined {
   if (match === null) return undefined
   const field = (index: number): number => Number(match[index] ?? 0)
   const [year, month, day] = [field(1), field(2), field(3)]
-  // Date.UTC takes a year below 100 for one of the 1900s, and the 30th of February for a day of March.
+  // Date.UTC takes a year below 100 for one of the 1900s, hence the shift by 400 years. It also
+  // takes the 30th of February for a day of March, hence the check below.
   const date = Date.UTC(year + 400, month - 1, day)
   if (month < 1 || month > 12 || day < 1 || date >= Date.UTC(year + 400, month, 1)) return undefined
   const time = clockMs(field(4), field(5), field(6)) + Number(`${match[7] ?? ''}000`.slice(0, 3))
@@ -40,7 +45,7 @@ export function parseDateTime(text: string): number | undefined {
   return date - CYCLE_DAYS * DAY_MS + time - (match[8] === '-' ? -offset : offset)
 }
 
-/** NaN for minutes or seconds that no clock shows. */
+/** Returns a time of day in milliseconds, or NaN if the minutes or seconds exceed 59. */
 function clockMs(hours: number, minutes: number, seconds: number): number {
   return minutes > 59 || seconds > 59 ? NaN : ((hours * 60 + minutes) * 60 + seconds) * 1000
 }

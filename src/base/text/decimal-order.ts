@@ -1,14 +1,16 @@
+/** Compares decimal numbers that are given as text exactly, however many digits they have. */
+
 const DECIMAL = /^\s*([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?\s*$/i
 
 /** A number with all its digits: `sign` times 0.`digits` times ten to the `exponent`. */
 export interface Decimal {
   readonly sign: number
-  /** Without zeros at the beginning. */
+  /** The significant digits, without leading zeros. */
   readonly digits: string
   readonly exponent: number
 }
 
-/** Undefined for a text that is not a decimal number. Blanks around it do not count. */
+/** Parses a decimal number, ignoring whitespace around it. Returns undefined for any other text. */
 export function parseDecimal(text: string): Decimal | undefined {
   const [, sign, whole = '', fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? []
   if (sign === undefined) return undefined
@@ -21,7 +23,10 @@ export function parseDecimal(text: string): Decimal | undefined {
   }
 }
 
-/** Negative if `a` is less, and 0 if they are equal. Unlike doubles, it tells long ids apart. */
+/**
+ * Returns a negative number if `a` is less than `b`, 0 if they are equal, and a positive number
+ * otherwise. Unlike a comparison of doubles, it tells long ids apart.
+ */
 export function compareDecimals(a: Decimal, b: Decimal): number {
   if (a.sign !== b.sign) return a.sign - b.sign
   if (a.exponent !== b.exponent) return a.sign * (a.exponent - b.exponent)

@@ -1,4 +1,7 @@
-/** How many letters have to be inserted, removed, replaced or swapped with the next one. */
+/**
+ * Returns how many letters must be inserted, removed, replaced or swapped with their neighbour to
+ * turn `a` into `b`.
+ */
 export function editDistance(a: string, b: string): number {
   const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, column) => column)]
   for (let i = 1; i <= a.length; i++) {

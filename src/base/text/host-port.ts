@@ -9,7 +9,7 @@ export interface HostPort {
 const HOST_PORT =
   /^(?:\[(?<ipv6>[0-9a-f:.]+(?:%[\w.-]+)?)\]|(?<host>[^\s:/?#@[\]]+)):(?<port>\d{1,5})$/i
 
-/** From `HOST:PORT` or `[::1]:9092`. Throws InvalidArgumentError. */
+/** Parses `HOST:PORT` or `[::1]:9092`. Throws InvalidArgumentError for any other text. */
 export function parseHostPort(text: string): HostPort {
   const { ipv6, host = ipv6, port } = HOST_PORT.exec(text)?.groups ?? {}
   const number = Number(port)
@@ -21,12 +21,18 @@ export function parseHostPort(text: string): HostPort {
   return { host, port: number }
 }
 
-/** Drops the `SASL_SSL://` or other name of a listener before an address. As in Kafka's Java client, that does not choose the protocol. */
+/**
+ * Removes a listener name such as `SASL_SSL://` from an address. As in Kafka's Java client, that
+ * prefix does not choose the protocol.
+ */
 export function withoutListener(text: string): string {
   return text.replace(/^[\w.-]+:\/\//, '')
 }
 
-/** The `SSL` or `SASL_SSL` before one of some addresses. Whoever writes that expects the connection to be encrypted. */
+/**
+ * Returns the first `SSL` or `SASL_SSL` prefix among the addresses, if any. A user who writes one
+ * expects the connection to be encrypted.
+ */
 export function findTlsProtocol(addresses: readonly string[]): string | undefined {
   return addresses.flatMap((each) => /^(?:SASL_)?SSL(?=:\/\/)/i.exec(each) ?? [])[0]
 }

@@ -1,12 +1,18 @@
 export const DAY_SECONDS = 86_400
-/** A Date has no more days before or after 1970. */
+/** The maximum number of days before or after 1970 that a Date can hold. */
 export const MAX_DAYS = 100_000_000
-/** A table has far fewer days than rows, so their texts are kept, up to so many. */
+/**
+ * The maximum number of cached date strings. Caching pays because a table has far fewer distinct
+ * days than rows.
+ */
 const MAX_KEPT_DATES = 50_000
 
 const dates = new Map<number, string>()
 
-/** ISO 8601 for a day since 1970. DuckDB stores its infinite dates as the largest numbers. */
+/**
+ * Formats a number of days since 1970 as an ISO 8601 date. Days beyond a Date's range become
+ * `infinity` or `-infinity`, because DuckDB stores its infinite dates as the largest numbers.
+ */
 export function dateText(days: number): string {
   if (Math.abs(days) > MAX_DAYS) return days < 0 ? '-infinity' : 'infinity'
   let text = dates.get(days)
@@ -17,13 +23,17 @@ export function dateText(days: number): string {
   return text
 }
 
-/** The clock has a fixed place, with room before it for a date such as `+275760-09-13T`. */
+/**
+ * The index at which the time of day begins in the buffer. The room before it holds the longest
+ * date, `+275760-09-13T`.
+ */
 const CLOCK_AT = 14
 const ZERO = 0x30
 
 /**
- * Makes times in ISO 8601 from whole seconds and a fraction with a fixed number of digits. It changes the digits of one text,
- * because a Date takes longer than the rest of a row. A result is valid until the next call.
+ * Formats times in ISO 8601 from whole seconds and a fraction with a fixed number of digits. It
+ * overwrites the digits in one buffer, because using a Date would take longer than the rest of a
+ * row. A result is valid until the next call.
  */
 export class IsoTimeFormat {
   readonly #digits: number
@@ -39,7 +49,10 @@ export class IsoTimeFormat {
     this.#clock = this.#bytes.subarray(CLOCK_AT)
   }
 
-  /** Takes a time since 1970. Its fraction may be negative, as a division leaves it before 1970. */
+  /**
+   * Formats a time since 1970. `fraction` may be negative, as the remainder of a division is for
+   * times before 1970.
+   */
   dateTime(seconds: number, fraction: number): Buffer {
     if (fraction < 0) return this.dateTime(seconds - 1, fraction + 10 ** this.#digits)
     const days = Math.floor(seconds / DAY_SECONDS)
@@ -49,7 +62,7 @@ export class IsoTimeFormat {
     return this.#dateTime
   }
 
-  /** Takes a time since midnight. */
+  /** Formats a time since midnight, without a date. */
   clock(seconds: number, fraction: number): Buffer {
     const clock = this.#clock
     setDigits(clock, 0, 2, seconds / 3600)
@@ -69,7 +82,7 @@ export class IsoTimeFormat {
   }
 }
 
-/** Takes the whole part of a number below 2^31. */
+/** Writes the integer part of `value`, which must be below 2^31, as `count` decimal digits. */
 function setDigits(bytes: Buffer, start: number, count: number, value: number): void {
   for (let at = start + count - 1, rest = value | 0; at >= start; at--, rest = (rest / 10) | 0)
     bytes[at] = ZERO + (rest % 10)

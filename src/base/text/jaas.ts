@@ -17,11 +17,14 @@ const ESCAPES: Readonly<Record<string, string>> = {
 }
 
 /**
- * The options of a login module, as `sasl.jaas.config` has them: `Module required username="alice" password="…";`. Blanks and the
- * comments of Java may stand between all parts, and the name of an option may be in quotes.
+ * Parses the options of a login module from the value of `sasl.jaas.config`: `Module required
+ * username="alice" password="…";`. Whitespace and Java comments may stand between all parts, and
+ * the name of an option may be in quotes.
  *
  * Kafka: common/security/JaasConfig.java
- * @param setting for errors, which never show the value
+ *
+ * @param setting the setting's name for error messages, which never show its value
+ *
  * @throws InvalidConfigError
  */
 export function jaasOptions(text: string, setting: string): ReadonlyMap<string, string> {
@@ -47,7 +50,7 @@ export function jaasOptions(text: string, setting: string): ReadonlyMap<string, 
     const quoted = next(QUOTED)
     return quoted === undefined ? need(bare) : unescaped(quoted.slice(1, -1))
   }
-  // The module and its control flag.
+  // Skip the module's name and its control flag.
   word(NAME)
   word(NAME)
   const options = new Map<string, string>()
@@ -60,7 +63,7 @@ export function jaasOptions(text: string, setting: string): ReadonlyMap<string, 
   return options
 }
 
-/** As Java's StreamTokenizer reads a text in quotes. */
+/** Resolves the escapes of a quoted string as Java's StreamTokenizer does. */
 function unescaped(text: string): string {
   return text.replace(
     /\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/gs,

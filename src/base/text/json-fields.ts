@@ -1,3 +1,8 @@
+/**
+ * Finds chosen fields in the bytes of a JSON value without parsing it into objects, for code that
+ * tests millions of records. A "checked" string or number is one whose syntax
+ * base/text/json-scan.ts has validated.
+ */
 import { type ByteWindow, findJsonLoop, type WantedField } from './json-loop.ts'
 import {
   afterBlanks,
@@ -27,7 +32,7 @@ export type JsonKind = 'missing' | 'null' | 'true' | 'false' | 'number' | 'strin
 
 const NOTHING = Buffer.alloc(0)
 
-/** A text that is compared with strings of JSON, mostly without decoding them. */
+/** A string that is compared with JSON strings, mostly by their bytes and without decoding them. */
 export class WantedString {
   readonly text: string
   /** The text in quotes. It is undefined if a difference in the bytes would not prove a difference in the texts. */
@@ -39,7 +44,10 @@ export class WantedString {
     this.quoted = /[\\\ufffd]/.test(quoted) ? undefined : Buffer.from(quoted)
   }
 
-  /** The range is that of a checked string, with its quotes. */
+  /**
+   * Whether the checked JSON string from `start` up to `end`, including its quotes, equals this
+   * string.
+   */
   isAt(bytes: Buffer, start: number, end: number): boolean {
     const quoted = this.quoted
     if (quoted !== undefined) {
@@ -55,18 +63,22 @@ export class WantedString {
 /** A field and all fields inside it, each before its children. */
 interface FieldTree {
   readonly fields: readonly JsonField[]
-  /** Undefined if a name cannot be compared by its bytes. */
+  /**
+   * The same fields for the WebAssembly scanner, or undefined if one of their names cannot be
+   * compared by its bytes.
+   */
   readonly wanted: readonly WantedField[] | undefined
 }
 
 /**
- * A JSON value, or a field in it. Name the wanted fields with {@link fieldAt}, and each {@link read} finds where they lie in the
- * bytes. All other fields are only checked. As in JavaScript, the last of two equal names counts, and a list has a `length`.
+ * A JSON value, or a field in it. Declare the wanted fields with {@link fieldAt}, and each
+ * {@link read} then finds where they lie in the bytes. All other fields are only validated. As in
+ * JavaScript, the last of two equal names counts, and an array has a `length`.
  */
 export class JsonField {
   kind: JsonKind = 'missing'
   readonly #name: WantedString
-  /** The place in a list that the name stands for, or -1. */
+  /** The array index that the name stands for, or -1 if the name is not a number. */
   readonly #index: number
   readonly #children: JsonField[] = []
   #bytes: Buffer = NOTHING
@@ -74,9 +86,12 @@ export class JsonField {
   #tree: FieldTree | undefined
   #start = 0
   #end = 0
-  /** NaN unless WebAssembly has found it. */
+  /** The field's numeric value if the WebAssembly scanner has computed it, and otherwise NaN. */
   #number = Number.NaN
-  /** False for a field that only leads to others, which {@link readIn} passes over. */
+  /**
+   * Whether a caller has asked for this field. {@link readIn} skips a field that only leads to
+   * others.
+   */
   #isWanted = false
 
   constructor(name = '') {
@@ -84,6 +99,10 @@ export class JsonField {
     this.#index = /^(?:0|[1-9]\d{0,8})$/.test(name) ? Number(name) : -1
   }
 
+  /**
+   * Declares that the field at a path of names is wanted, and returns the object that each read
+   * updates for it.
+   */
   fieldAt([name, ...rest]: readonly string[]): JsonField {
     this.#isWanted ||= name === undefined || name === 'length'
     if (name === undefined) return this
@@ -94,8 +113,9 @@ export class JsonField {
   }
 
   /**
-   * Returns false if the range is not JSON. The fields are valid as long as the bytes are. `NaN` and `Infinity` in an object or a
-   * list are read as strings.
+   * Scans a JSON value, and locates the declared fields. Returns false if the range is not JSON.
+   * The fields are valid as long as the bytes are. `NaN` and `Infinity` in an object or an array
+   * are read as strings.
    */
   read(bytes: Buffer, start: number, end: number): boolean {
     const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
@@ -106,14 +126,17 @@ export class JsonField {
     return json !== written && this.read(json, 0, json.length)
   }
 
-  /** {@link read} for one of many values in a window, which WebAssembly does faster. */
+  /**
+   * Like {@link read}, for one of many values in the same buffer. It uses the faster WebAssembly
+   * scanner where it can.
+   */
   readIn(window: ByteWindow, start: number, end: number): boolean {
     const { bytes } = window
     const { fields, wanted } = (this.#tree ??= this.#newTree())
     const loop = findJsonLoop()
     if (wanted === undefined || loop?.read(window, start, end, wanted) !== true)
       return this.read(bytes, start, end)
-    // Children come first, because a list then sets its `length`.
+    // Children are updated first, so that an array can then overwrite its child `length`.
     for (let i = fields.length - 1; i >= 0; i--) {
       const field = fields[i] as JsonField
       if (!field.#isWanted) continue
@@ -160,16 +183,20 @@ export class JsonField {
     return this.kind === 'string' && wanted.isAt(this.#bytes, this.#start, this.#end)
   }
 
-  /** Returns false unless the field is a string with a time of that kind. */
+  /**
+   * Parses the field into `into`. Returns false unless the field is a string with the kind of time
+   * that `into` reads.
+   */
   readTimestamp(into: JsonTimestamp): boolean {
     return this.kind === 'string' && into.read(this.#bytes, this.#start, this.#end)
   }
 
+  /** Whether a cheap test proves that the field is not this time. False proves nothing. */
   plainlyDiffersFrom(timestamp: JsonTimestamp): boolean {
     return this.kind === 'string' && timestamp.plainlyDiffers(this.#bytes, this.#start, this.#end)
   }
 
-  /** The double that is nearest to a number. */
+  /** Returns the value of a numeric field as the nearest double. */
   number(): number {
     return Number.isNaN(this.#number) ? numberAt(this.#bytes, this.#start, this.#end) : this.#number
   }
@@ -181,7 +208,7 @@ export class JsonField {
     }
   }
 
-  /** Returns the first byte of the value. */
+  /** Records that the field's value begins at `start`, and returns its first byte. */
   #beginAt(bytes: Buffer, start: number): number {
     const first = bytes[start] ?? 0
     this.kind = kindOf(first)
@@ -193,6 +220,10 @@ export class JsonField {
     return first
   }
 
+  /**
+   * Scans this field's value and locates its children. Returns the position after the value, or
+   * `NOT_JSON`.
+   */
   #afterOwn(bytes: Buffer, start: number, end: number): number {
     const first = this.#beginAt(bytes, start)
     this.#number = Number.NaN

@@ -1,19 +1,25 @@
+/**
+ * Calls the JSON scanner of the WebAssembly module (`packages/loops/json.c`), which is the fast
+ * path of base/text/json-fields.ts.
+ */
 import { findLoops, type Loops } from '../platform/loops.ts'
 
-/** Bytes with many values, which stay the same up to `end` as long as `generation` does. */
+/**
+ * A buffer that holds many values. Its bytes up to `end` are unchanged as long as `generation` is.
+ */
 export interface ByteWindow {
   readonly bytes: Buffer
   readonly end: number
   readonly generation: number
 }
 
-/** A field to find. In a list of them, the fields inside it follow it. */
+/** A field to find. In a list of these, each field is followed by its descendants. */
 export interface WantedField {
   /** The name in quotes, without escapes. */
   readonly quoted: Buffer
-  /** The place in a list that the name stands for, or -1. */
+  /** The array index that the name stands for, or -1 if the name is not a number. */
   readonly index: number
-  /** This field and all fields inside it. */
+  /** The number of fields in this subtree, including this one. */
   readonly fieldCount: number
 }
 
@@ -23,7 +29,7 @@ interface Calls {
   readonly jsonRead: (start: number, end: number, root: number) => number
 }
 
-/** These sizes and positions are those of `packages/loops/json.c`. */
+/** These sizes and positions must match those in `packages/loops/json.c`. */
 const INPUT_BYTES = 1024 * 1024
 const FIELDS_BYTES = 64 * 1024
 const FIELD_BYTES = 40
@@ -32,19 +38,26 @@ const ITEM_COUNT_POSITION = 8
 const NAME_POSITION = 12
 const NUMBER_POSITION = 32
 
-/** One copy serves many small values. It is no whole window, because a merge of partitions changes the window at every record. */
+/**
+ * How many bytes of a window are copied into the module's memory at once. One copy serves many
+ * small values. The whole window is not copied, because a merge of partitions changes the window at
+ * every record.
+ */
 const COPY_BYTES = 16 * 1024
 
 let loop: JsonLoop | undefined
 
-/** Undefined where WebAssembly cannot run. */
+/** Returns this thread's scanner, or undefined if WebAssembly cannot run here. */
 export function findJsonLoop(): JsonLoop | undefined {
   if (loop !== undefined) return loop
   const loops = findLoops()
   return (loop = loops && new JsonLoop(loops))
 }
 
-/** Reads JSON in WebAssembly. It confirms ordinary values, and leaves the judgement of all others to TypeScript. */
+/**
+ * Validates JSON and locates fields in WebAssembly. It accepts only ordinary values, and the caller
+ * must check any other value in TypeScript.
+ */
 export class JsonLoop {
   readonly #calls: Calls
   readonly #memory: Buffer
@@ -52,12 +65,12 @@ export class JsonLoop {
   readonly #inputAddress: number
   readonly #fieldsAddress: number
   #fields: readonly WantedField[] | undefined
-  /** The part of a window that the module's memory has. */
+  /** The window whose bytes from `#start` up to `#end` are in the module's memory. */
   #window: ByteWindow | undefined
   #generation = 0
   #start = 0
   #end = 0
-  /** An address is a position in the window plus this. */
+  /** The number to add to a position in the window to get its address in the module's memory. */
   #shift = 0
 
   constructor({ calls, memory }: Loops) {
@@ -68,7 +81,10 @@ export class JsonLoop {
     this.#fieldsAddress = this.#calls.jsonFields()
   }
 
-  /** Returns true if the range is JSON, and has then found the fields. False proves nothing. */
+  /**
+   * Returns true if the range is JSON, in which case the fields have been located. False does not
+   * prove that it is invalid.
+   */
   read(window: ByteWindow, start: number, end: number, fields: readonly WantedField[]): boolean {
     if (fields !== this.#fields && !this.#copyFields(fields)) return false
     if (!this.#holds(window, start, end)) return false
@@ -109,7 +125,9 @@ export class JsonLoop {
     return (isSame && start >= this.#start && end <= this.#end) || this.#copy(window, start, end)
   }
 
-  /** Returns false for a value that is too large. */
+  /**
+   * Copies a range of the window into the module's memory. Returns false if the range is too large.
+   */
   #copy(window: ByteWindow, start: number, end: number): boolean {
     if (end - start > INPUT_BYTES) return false
     this.#window = window
@@ -121,7 +139,10 @@ export class JsonLoop {
     return true
   }
 
-  /** Returns false if they are too many. */
+  /**
+   * Copies the descriptions of the wanted fields into the module's memory. Returns false if they do
+   * not fit.
+   */
   #copyFields(fields: readonly WantedField[]): boolean {
     const size = fields.reduce((sum, { quoted }) => sum + FIELD_BYTES + quoted.length, 0)
     if (size > FIELDS_BYTES) return false

@@ -1,7 +1,9 @@
 /**
- * Steps over the parts of JSON in a range of bytes, and checks them as `JSON.parse` would, without creating a value. Each `after…`
- * function takes the position at which its part begins and the end of the range. It returns the position after the part, or
- * {@link NOT_JSON}. Whether strings are UTF-8 is not checked.
+ * Scans JSON in a range of bytes, and validates it as `JSON.parse` would, without creating any
+ * values. Each `after…` function takes the position at which its token or value begins, and the end
+ * of the range. It returns the position after that token or value, or {@link NOT_JSON}. A "checked"
+ * string or number is one that such a function has accepted. Whether strings are valid UTF-8 is not
+ * checked.
  */
 
 export const NOT_JSON = -1
@@ -30,7 +32,7 @@ const LOWER_CASE_BIT = 0x20
 const ESCAPED = tableOf('"\\/bfnrt')
 const HEX = tableOf('0123456789abcdefABCDEF')
 
-/** A double holds an integer of this many digits exactly. */
+/** The maximum number of digits of an integer that a double always holds exactly. */
 const EXACT_DIGITS = 15
 
 function tableOf(characters: string): Uint8Array {
@@ -41,14 +43,17 @@ function tableOf(characters: string): Uint8Array {
 
 let hasPassedBlank = false
 
-/** Whether a blank between parts was passed since the last call. It saves a second scan to find that out. */
+/**
+ * Returns whether any whitespace between tokens was skipped since the last call, and resets that
+ * flag. This saves a second scan.
+ */
 export function takePassedBlank(): boolean {
   const was = hasPassedBlank
   hasPassedBlank = false
   return was
 }
 
-/** There may be no blanks, so this never fails. */
+/** Skips any whitespace. This never fails, because whitespace is optional. */
 export function afterBlanks(bytes: Uint8Array, start: number, end: number): number {
   let at = start
   for (; at < end; at++) {
@@ -59,7 +64,7 @@ export function afterBlanks(bytes: Uint8Array, start: number, end: number): numb
   return at
 }
 
-/** A string includes its quotes. */
+/** Skips a string, including its quotes. */
 export function afterString(bytes: Uint8Array, start: number, end: number): number {
   return bytes[start] === QUOTE ? afterRestOfString(bytes, start + 1, end) : NOT_JSON
 }
@@ -106,7 +111,10 @@ function isEscape(bytes: Uint8Array, at: number): boolean {
   return true
 }
 
-/** Steps from the end of a member's name to the beginning of its value. It passes {@link NOT_JSON} on. */
+/**
+ * Skips from the end of a member's name to the beginning of its value. If `start` is
+ * {@link NOT_JSON}, so is the result.
+ */
 export function afterColon(bytes: Uint8Array, start: number, end: number): number {
   if (start === NOT_JSON) return NOT_JSON
   const at = afterBlanks(bytes, start, end)
@@ -138,7 +146,7 @@ function afterWord(bytes: Uint8Array, start: number, end: number, word: string):
   return start + word.length
 }
 
-/** A value of any kind and depth, without the blanks around it. */
+/** Skips a value of any kind and depth, but not the whitespace around it. */
 export function afterValue(bytes: Uint8Array, start: number, end: number): number {
   switch (bytes[start] ?? 0) {
     case QUOTE:
@@ -159,7 +167,10 @@ export function afterValue(bytes: Uint8Array, start: number, end: number): numbe
 
 const FIRST_LEVELS = new Uint8Array(256)
 
-/** The closing bracket of each open level is kept in a list, because recursion would let deep JSON overflow the stack. */
+/**
+ * Skips an object or an array. The closing bracket of each open level is kept on an explicit stack,
+ * because recursion would let deep JSON overflow the call stack.
+ */
 function afterNested(bytes: Uint8Array, start: number, end: number): number {
   let closers = FIRST_LEVELS
   let depth = 0

@@ -11,7 +11,7 @@ const LOWER_CASE_BIT = 0x20
 const DAY_SECONDS = 86_400
 const UPPER_Z = 0x5a
 const MAX_ZONE_BYTES = 64
-/** The fraction of a second counts in this unit, which a double holds exactly. */
+/** The units in one second in which fractions are counted. A double holds such counts exactly. */
 const SECOND = 1e15
 const MAX_REMEMBERED = 50_000
 const NOTHING = Buffer.alloc(0)
@@ -20,24 +20,32 @@ const HOURS_END = '"2026-01-02T03'.length
 const MINUTES_END = '"2026-01-02T03:04'.length
 const SECONDS_END = '"2026-01-02T03:04:05'.length
 
-/** The days since 1970 by a date's digits; NaN for a day that does not exist. */
+/**
+ * A cache of the days since 1970, by a date's digits as YYYYMMDD. A day that does not exist has
+ * NaN.
+ */
 const days = new Map<number, number>()
-/** By a hash of the bytes. */
+/** A cache of the offsets of time zones, by a hash of the zone's bytes. */
 const zones = new Map<number, { readonly bytes: Buffer; readonly seconds: number }>()
 
 /**
- * A time in the forms of {@link parseDateTime}: a date stands for its midnight, and a time without a zone is in UTC. It is read from
- * the bytes of a JSON string, because a search cannot afford that function for each record. The function still decides on each new
- * date and zone.
+ * A time that is read from the bytes of a JSON string, in the forms of {@link parseDateTime}: a
+ * date stands for its midnight, and a time without a zone is in UTC. A search through records
+ * cannot afford to call that function for each one, so it is called only for each new date and
+ * zone. A "checked" string is one whose JSON syntax has been validated.
  */
 export class JsonTimestamp {
   /** The whole seconds since 1970, or for a time of day since midnight, in UTC. */
   seconds = 0
-  /** It reads a time of day alone, and no date. */
+  /** Whether this object reads a time of day without a date. */
   readonly isTimeOfDay: boolean
   #fraction = 0
+  /** The parser's position in the bytes. After a successful read, the zone begins here. */
   #at = 0
-  /** Only {@link find} sets them: the clock as a JSON string in ISO 8601, and the zone as it is written. */
+  /**
+   * The local time as a JSON string in ISO 8601, and below it the zone as it was written. Only
+   * {@link find} sets them, for {@link plainlyDiffers}.
+   */
   #iso = NOTHING
   #zone = NOTHING
 
@@ -45,6 +53,10 @@ export class JsonTimestamp {
     this.isTimeOfDay = isTimeOfDay
   }
 
+  /**
+   * Parses a text as a date with an optional time, or else as a time of day. Returns undefined if
+   * it is neither.
+   */
   static find(text: string): JsonTimestamp | undefined {
     const json = Buffer.from(JSON.stringify(text))
     const found = [false, true]
@@ -57,7 +69,10 @@ export class JsonTimestamp {
     return found
   }
 
-  /** Whether one digit shows that a checked string is not this time, which spares a search for it from reading most strings. */
+  /**
+   * Whether one digit proves that a checked string is not this time. False proves nothing. This
+   * spares a search for equality from parsing most strings.
+   */
   plainlyDiffers(bytes: Buffer, start: number, end: number): boolean {
     const iso = this.#iso
     const zoneStart = end - 1 - this.#zone.length
@@ -78,16 +93,22 @@ export class JsonTimestamp {
     let at = end - 1
     while (at > 0 && bytes[start + at] === iso[at]) at--
     const digit = digitAt(bytes, start + at)
-    // 24:00 is 00:00 of the next day.
+    // A different hour proves nothing if it may be 24, because 24:00 is 00:00 of the next day.
     return digit <= 9 && digitAt(iso, at) <= 9 && !(at === HOURS_END - 1 && digit === 4)
   }
 
-  /** Negative if this one is earlier. */
+  /**
+   * Returns a negative number if this time is earlier than `other`, 0 if they are equal, and a
+   * positive number otherwise.
+   */
   compare(other: JsonTimestamp): number {
     return this.seconds - other.seconds || this.#fraction - other.#fraction
   }
 
-  /** Takes a checked string with its quotes, and returns false if that is no such time. */
+  /**
+   * Parses a checked string, with its quotes, into this object. Returns false if it is not a time
+   * of this object's kind.
+   */
   read(bytes: Buffer, start: number, end: number): boolean {
     if (this.#readPlain(bytes, start, end)) return true
     if (bytes[this.#at] !== BACKSLASH) return false
@@ -95,7 +116,10 @@ export class JsonTimestamp {
     return this.#readPlain(plain, 0, plain.length)
   }
 
-  /** No step passes a backslash or the closing quote. */
+  /**
+   * Parses a string without escapes. No step moves past a backslash or the closing quote, so the
+   * steps need no bounds checks.
+   */
   #readPlain(bytes: Buffer, start: number, end: number): boolean {
     this.#at = start + 1
     this.#fraction = 0
@@ -134,7 +158,7 @@ export class JsonTimestamp {
     return !Number.isNaN((this.seconds = daysOf(year, month, day) * DAY_SECONDS + time))
   }
 
-  /** The seconds since midnight; NaN for what no clock shows. */
+  /** Reads a time of day as seconds since midnight, or NaN if it is invalid. */
   #readClock(bytes: Buffer, hasMarks: boolean): number {
     const hours = this.#number(bytes, hasMarks)
     if (hasMarks && !this.#skips(bytes, COLON)) return Number.NaN
@@ -148,7 +172,7 @@ export class JsonTimestamp {
     return time + Math.sign(this.#fraction) > DAY_SECONDS ? Number.NaN : time
   }
 
-  /** Takes two digits; -1 if they are not there. */
+  /** Reads two digits, or one if `mayBeOne`. Returns -1 if they are missing. */
   #number(bytes: Buffer, mayBeOne: boolean): number {
     const first = digitAt(bytes, this.#at)
     if (first > 9) return -1
@@ -172,7 +196,7 @@ export class JsonTimestamp {
   }
 }
 
-/** Above 9 for any other byte. */
+/** Returns the value of a digit, or a number above 9 for any other byte. */
 function digitAt(bytes: Buffer, at: number): number {
   return ((bytes[at] ?? 0) - ZERO) & 0xff
 }
@@ -185,7 +209,10 @@ function daysOf(year: number, month: number, day: number): number {
   return remember(days, key, ms / 1000 / DAY_SECONDS)
 }
 
-/** How far a zone is ahead of UTC; 0 without one, and NaN for any other text. */
+/**
+ * Returns the seconds by which a zone is ahead of UTC: 0 for an empty range, and NaN for a text
+ * that is not a zone.
+ */
 function zoneSeconds(bytes: Buffer, start: number, end: number): number {
   if (start === end) return 0
   if (end - start > MAX_ZONE_BYTES) return Number.NaN

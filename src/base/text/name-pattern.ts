@@ -3,27 +3,48 @@ import { InvalidArgumentError } from '../errors.ts'
 import { isTooLarge } from './pattern-size.ts'
 import { shellQuoted } from './shell-quoted.ts'
 
-/** A text of these characters is only a name, so that `audit.events` does not match `audit-events`. */
+/**
+ * Matches a text that is taken as a literal name, so that `audit.events` does not match
+ * `audit-events`.
+ */
 const PLAIN_NAME = /^[\w.-]*$/
-/** The characters of a topic's name, and the wildcards of a shell. */
+/**
+ * Matches a text that could be a shell glob: the characters of a topic's name, and a shell's
+ * wildcards.
+ */
 const SHELL_PATTERN = /^(?:[\w.*?-]|\[[!^]?[\w.-]+\])+$/
-/** The wildcards that an expression reads in another way. `.*` is not among them. */
+/**
+ * Matches the glob wildcards that mean something else in a regular expression. `.*` is not among
+ * them.
+ */
 const SHELL_WILDCARD = /(?<!\.)\*|\?|\[!/
-/** A bare dot would leave a valid topic name, which is no expression. */
+/**
+ * The regular expressions for a glob's `.` and `?`. A bare dot for `?` could leave a valid topic
+ * name, which would be taken literally.
+ */
 const SHELL_MARKS: Readonly<Record<string, string>> = { '.': '\\.', '?': '.{1}' }
 
-/** A name, or an RE2 expression for whole names, as every command reads it. */
+/**
+ * A name, or an RE2 expression that must match whole names, as every command reads a flag such as
+ * `--topic`. It also detects when the user probably meant a shell glob or a kcat pattern, which
+ * would match other names.
+ */
 export class NamePattern {
   readonly #text: string
   readonly #flag: string
   readonly #noun: string
   readonly #pattern: RE2JS
-  /** The expression for what a shell or kcat would mean by the same text, if that may differ. */
+  /**
+   * The expression that a shell or kcat would mean by the same text, or undefined if that cannot
+   * differ.
+   */
   readonly #meant: RE2JS | undefined
 
   /**
-   * @param flag with which the user has given the text
-   * @param noun says what has the names, such as `topic`
+   * @param flag the flag with which the user gave the text, for messages
+   *
+   * @param noun the kind of thing that is named, such as `topic`
+   *
    * @throws InvalidArgumentError for an invalid expression
    */
   constructor(text: string, flag: string, noun: string) {
@@ -46,7 +67,9 @@ export class NamePattern {
     return this.#pattern.matches(name)
   }
 
-  /** Exactly this name goes before those that match it as an expression. */
+  /**
+   * Returns the names that match. If one name equals the text exactly, only that one is returned.
+   */
   among(names: ReadonlySet<string>): readonly string[] {
     return names.has(this.#text) ? [this.#text] : [...names].filter((it) => this.matches(it))
   }
@@ -56,7 +79,10 @@ export class NamePattern {
     return this.#meant?.matches(name) === true
   }
 
-  /** The refusal of names that the expression does not match, although it {@link mayMean} them. */
+  /**
+   * Creates the error for names that the expression does not match, although the user
+   * {@link mayMean} them.
+   */
   leftOutError(names: string): InvalidArgumentError {
     const reader = this.#text.startsWith('^') ? 'kcat' : 'a shell'
     return new InvalidArgumentError(
@@ -72,7 +98,7 @@ export class NamePattern {
   }
 }
 
-/** The expression, or why the text is none. */
+/** Compiles an expression, or returns the reason why it is invalid. */
 function compiled(text: string): RE2JS | string {
   if (isTooLarge(text)) return 'it is too large'
   try {
@@ -83,6 +109,10 @@ function compiled(text: string): RE2JS | string {
   }
 }
 
+/**
+ * Translates a shell glob or a kcat pattern to a regular expression. Returns undefined if the text
+ * looks like neither.
+ */
 function meantSpelling(text: string): string | undefined {
   // kcat takes a text that begins with ^ for an expression that need not reach the end of a name.
   if (text.startsWith('^'))

@@ -7,8 +7,9 @@ const CAPITAL_N = 0x4e
 const QUOTE_BYTES = Buffer.from('"')
 
 /**
- * Python and DuckDB write `NaN`, `Infinity` and `-Infinity` into JSON, which has no such numbers. This makes them the strings that
- * they are in the JSON of a decoder or of a Parquet row. Returns `json` itself if it has none, and checks nothing else.
+ * Puts quotes around the bare `NaN`, `Infinity` and `-Infinity` that Python and DuckDB write into
+ * JSON, which has no such numbers. They thus become the same strings as in the JSON of our decoders
+ * and of Parquet rows. Returns `json` itself if it has none, and validates nothing else.
  */
 export function quoteNonFinite(json: Buffer): Buffer {
   const parts: Buffer[] = []
@@ -19,7 +20,8 @@ export function quoteNonFinite(json: Buffer): Buffer {
     else if (byte !== CAPITAL_N && byte !== CAPITAL_I) at++
     else {
       const [word] = WORD.exec(json.toString('latin1', at, at + MAX_WORD_BYTES)) ?? []
-      // A name needs its quotes, and no other word of JSON has a capital.
+      // The JSON is invalid anyway if the word is unknown, because no JSON literal has a capital,
+      // or if it stands as a member's name.
       if (word === undefined || json[afterBlanks(json, at + word.length, json.length)] === COLON)
         return json
       parts.push(json.subarray(copied, at), QUOTE_BYTES, Buffer.from(word), QUOTE_BYTES)

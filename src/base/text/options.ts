@@ -1,29 +1,41 @@
-/** Checks the arguments of the library's entry points, because a program may have no compiler. */
+/**
+ * Checks the arguments of the library's entry points at run time, because a caller may use plain
+ * JavaScript.
+ */
 import { inspect, types as nodeTypes } from 'node:util'
 import { InvalidArgumentError } from '../errors.ts'
 import { editDistance } from './edit-distance.ts'
 import { nameLike } from './name-like.ts'
 
-/** What the value of an option has to be. */
+/** The run-time type of an option or argument. */
 export interface OptionType {
-  /** It follows "must be" in a message. */
+  /** The description of the type that follows "must be" in a message. */
   readonly expected: string
   readonly accepts: (value: unknown) => boolean
-  /** Checks the parts of an accepted value, and gives the value to use. `what` names it in messages. */
+  /**
+   * Checks the parts of an accepted value, and returns the value to use. `what` names the value in
+   * messages.
+   */
   readonly checked?: (value: unknown, what: string) => unknown
-  /** No message shows the value, because it may be a key or a password. */
+  /** Whether messages must not show the value, because it may be a key or a password. */
   readonly isSecret?: true
-  /** The call is refused without it. */
+  /** Whether the option must be given. */
   readonly isRequired?: true
-  /** Only kafkats itself gives it, so no message proposes it. */
+  /** Whether only kafkats itself passes the option, so that no message proposes it. */
   readonly isInternal?: true
 }
 
-/** The compiler requires a type for each option, so that a new one cannot be forgotten. */
+/**
+ * The run-time type of each option. The compiler requires all of them, so that a new option cannot
+ * be forgotten.
+ */
 export type OptionTypes<Options> = { readonly [Name in keyof Options]-?: OptionType }
 
 type TypesByName = Readonly<Record<string, OptionType>>
-/** Names that are no options and that programs try, each with what to use instead. */
+/**
+ * Hints for unknown options that programs are likely to try: each name, with advice on what to use
+ * instead.
+ */
 type Hints = Readonly<Record<string, string>>
 
 export const BOOLEAN = ofType('boolean', 'true or false')
@@ -36,13 +48,13 @@ export const WHOLE_NUMBER: OptionType = {
   expected: 'a whole number from 0 on',
   accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
 }
-/** Its checked value is a bigint. */
+/** An integer, which is converted to a bigint. */
 export const INTEGER: OptionType = {
   expected: 'a bigint or a safe integer',
   accepts: (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
   checked: (value) => BigInt(value as bigint | number),
 }
-/** Its checked value is a bigint of milliseconds. */
+/** A time, which is converted to a bigint of milliseconds since 1970. */
 export const TIME: OptionType = {
   expected: `a valid Date, ${INTEGER.expected}`,
   accepts: (value) => INTEGER.accepts(nodeTypes.isDate(value) ? value.getTime() : value),
@@ -69,7 +81,7 @@ export function oneOf(choices: readonly string[]): OptionType {
   }
 }
 
-/** An object that has options of its own. */
+/** Returns the type of an option that is an object with options of its own. */
 export function objectOf(example: string, types: TypesByName, hints?: Hints): OptionType {
   return {
     expected: `an object such as ${example}`,
@@ -87,11 +99,14 @@ export function internal(type: OptionType): OptionType {
 }
 
 /**
- * Refuses any unknown option, because ignoring one such as `limit` gives a wrong result, and any
- * value of a wrong type, because `'false'` would count as true. An undefined value is no option.
+ * Checks an options object. It refuses any unknown option, because ignoring one such as `limit`
+ * gives a wrong result, and any value of a wrong type, because `'false'` would count as true. An
+ * option whose value is undefined counts as absent.
  *
- * @param owner the function, for messages
+ * @param owner the name of the function that takes the options, for messages
+ *
  * @returns the options that are defined
+ *
  * @throws InvalidArgumentError
  */
 export function checkedOptions<Options>(
@@ -144,7 +159,10 @@ export function wrongArgument(
   return new InvalidArgumentError(`${what} must be ${expected}, but it is ${found}`)
 }
 
-/** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */
+/**
+ * Whether a value is a plain object, and not an array or a map. This is also true of objects from
+ * another realm, such as Jest's sandbox.
+ */
 export function isPlain(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]'
 }
@@ -162,7 +180,10 @@ function unknownOption(name: string, owner: string, known: readonly string[], hi
     : new InvalidArgumentError(message, { hint: `did you mean ${meant}?` })
 }
 
-/** Short words differ in few letters without being meant for each other, as `keep` and `deep` do. */
+/**
+ * Returns the known option of which `name` is probably a misspelling. The test is stricter for
+ * short names, because unrelated short words, such as `keep` and `deep`, differ in few letters.
+ */
 function misspelled(name: string, known: readonly string[]): string | undefined {
   const isNear = (option: string): boolean => {
     const typos = editDistance(name.toLowerCase(), option.toLowerCase())

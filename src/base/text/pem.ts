@@ -2,15 +2,15 @@ const BLOCK = /-----BEGIN\s*([A-Z0-9][A-Z0-9 ]*)-----([^]*?)-----END\s*[A-Z0-9 ]
 
 /** A certificate or a key of a PEM text. */
 export interface PemBlock {
-  /** Such as `CERTIFICATE` or `ENCRYPTED PRIVATE KEY`. */
+  /** The text after `BEGIN`, such as `CERTIFICATE` or `ENCRYPTED PRIVATE KEY`. */
   readonly label: string
   /** The whole block with the line ends that OpenSSL needs. */
   readonly text: string
 }
 
 /**
- * The blocks of a PEM text with any blanks between their parts. PEM in a properties file has no line ends, because a backslash that
- * continues a line takes them away.
+ * Returns the blocks of a PEM text, accepting any whitespace between their parts. PEM in a
+ * properties file has no line ends, because a backslash that continues a line removes them.
  *
  * Kafka: common/security/ssl/DefaultSslEngineFactory.java, PemParser
  */

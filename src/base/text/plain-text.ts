@@ -1,10 +1,18 @@
+/**
+ * Finds runs of "plain" bytes quickly: printable ASCII that no output format escapes, and that can
+ * therefore be copied to the output unchanged.
+ */
+
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
 const DELETE = 0x7f
-/** Shorter runs are checked byte by byte. */
+/**
+ * The minimum length at which bytes are checked four at a time. Shorter runs are checked byte by
+ * byte.
+ */
 const WORDS_FROM_BYTES = 64
 
-/** Every byte of a word. */
+/** Each of these constants repeats one value in all four bytes of a word. */
 const LOW_BITS = 0x01010101
 const HIGH_BITS = 0x80808080 | 0
 const BLANKS = 0x20202020
@@ -12,11 +20,12 @@ const BACKSLASHES = 0x5c5c5c5c
 const QUOTES = 0x22222222
 
 /**
- * How many bytes at the start are printable ASCII that no notation escapes: 0x20 to 0x7e but for the backslash and,
- * unless `withQuotes`, the double quote. When it is all of them, the bytes are their own text.
+ * Returns how many bytes at the start are plain: 0x20 to 0x7e, except the backslash and, unless
+ * `withQuotes`, the double quote.
  *
- * Checks four bytes at a time, by the usual tests for a zero byte and for one below a limit ("Bit Twiddling Hacks"). A
- * loop over bytes takes three times as long, `JSON.stringify` over their string eight times.
+ * Checks four bytes at a time, by the usual tests for a zero byte and for one below a limit ("Bit
+ * Twiddling Hacks"). A loop over bytes takes three times as long, and `JSON.stringify` of their
+ * string eight times.
  */
 export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
   const { length } = bytes
@@ -35,7 +44,7 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
   return at
 }
 
-/** {@link isPlain} of all four bytes. */
+/** Whether all four bytes of a word satisfy {@link isPlainByte}. */
 export function isPlainWord(word: number, withQuotes: boolean): boolean {
   const backslash = word ^ BACKSLASHES
   const quote = withQuotes ? backslash : word ^ QUOTES

@@ -6,9 +6,10 @@ const PLAIN_ON_UNIX = /^[\w@%+=:,./-]+$/
 const PLAIN_ON_WINDOWS = /^(?!~)[\w+=:./\\~-]+$/
 
 /**
- * A word as the user's shell has to be given it: in quotes if it has blanks or other characters that mean something there. For
- * paths and names in commands that messages propose. Control characters are written as the shell's escapes, so that the command
- * can be printed safely and still be pasted; only cmd.exe has none.
+ * Quotes a word for the user's shell if it contains spaces or other special characters. Use it for
+ * the paths and names in commands that messages propose. Control characters are written as the
+ * shell's escapes, so that the command can be printed safely and still be pasted. Only cmd.exe has
+ * no such escapes.
  */
 export function shellQuoted(word: string): string {
   if (PLAIN_EVERYWHERE.test(word)) return word
@@ -31,14 +32,21 @@ export function bashQuoted(word: string): string {
   return `'${word.replaceAll("'", `'\\''`)}'`
 }
 
-/** Quotes and backslashes are escaped outside the quotes, where bash agrees: SHELL still names fish in a bash that it has started. */
+/**
+ * Quotes a word for fish. Quotes and backslashes are escaped outside the quotes, a form that bash
+ * reads the same way, because SHELL still names fish in a bash that fish has started.
+ */
 function fishQuoted(word: string): string {
   if (PLAIN_ON_UNIX.test(word)) return word
   const escaped = word.replace(/['\\]/g, `'\\$&'`)
   return `'${replaceControls(escaped, (each) => `'${escapeForShell(each)}'`)}'`
 }
 
-/** Double quotes mean the same in cmd.exe, which is hard to tell from PowerShell. Typographic quotes count as quotes here. */
+/**
+ * Quotes a word for PowerShell. It uses double quotes, which also work in cmd.exe, because the two
+ * shells are hard to tell apart. PowerShell treats typographic quotes as quotes, so they are
+ * escaped too.
+ */
 function powershellQuoted(word: string): string {
   if (PLAIN_ON_WINDOWS.test(word)) return word
   const escaped = word.replace(/[$`"“”„]/g, '`$&')
@@ -46,7 +54,10 @@ function powershellQuoted(word: string): string {
   return `"${replaceControls(escaped, (each) => each.replace(/[^]/g, asCode))}"`
 }
 
-/** cmd.exe expands `%NAME%` even in quotes, and takes a caret as an escape only outside of them. */
+/**
+ * Quotes a word for cmd.exe, which expands `%NAME%` even in quotes, and takes a caret as an escape
+ * only outside of them.
+ */
 function cmdQuoted(word: string): string {
   if (PLAIN_ON_WINDOWS.test(word)) return word
   return escapeLine(word).replace(/%|[^%]+|^$/g, (part) =>

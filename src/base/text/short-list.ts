@@ -1,6 +1,8 @@
 /**
- * Joins the first `max` items of a list for a message, and counts the others, as in "a, b and 3 more".
- * @param rest words that count, and begins with its own separator
+ * Joins the first `max` items of a list for a message, and counts the others, as in "a, b and 3
+ * more".
+ *
+ * @param rest returns the text for the number of omitted items, including its leading separator
  */
 export function shortList(
   items: readonly string[],

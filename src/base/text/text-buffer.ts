@@ -5,23 +5,32 @@ import { unpooledBuffer, zeroedBuffer } from '../platform/allocation.ts'
 import { isPlain, isPlainWord, plainTextBytes } from './plain-text.ts'
 
 const CAPACITY = 16 * 1024
-/** A buffer that grew beyond this for one large value is given back when it is cleared. */
+/**
+ * The largest capacity that survives `clear`. A buffer that grew beyond it for one large value is
+ * replaced by a small one.
+ */
 const KEPT_CAPACITY = 1024 * 1024
 const MILLION = 1e6
 const BILLION = 1e9
-/** Such as `\\u001f`. */
+/** The maximum length of an escape, such as `\\u001f`. */
 const LONGEST_ESCAPE = 6
 const ESCAPED_AT_ONCE = 4096
 /** Up to this many bytes a loop over them is faster than making a DataView. */
 const SHORT_BYTES = 40
 /** Up to this many bytes a loop over them is also faster than copying a whole buffer with `set`. */
 const FEW_BYTES = 8
-/** From this many bytes on it pays to look for plain text by words, and to copy it whole. */
+/**
+ * From this many bytes on it pays to search for unescaped text four bytes at a time, and to copy it
+ * whole.
+ */
 const LONG_BYTES = 256
 
-/** What a notation writes in place of some bytes. Printable ASCII other than `"` and the backslash must stand for itself. */
+/**
+ * A table of the escapes that an output format writes in place of some bytes. Printable ASCII other
+ * than `"` and the backslash must stand for itself.
+ */
 export class ByteEscapes {
-  /** By byte: the length of its escape, or 0 if it has none. */
+  /** The length of each byte's escape, or 0 if the byte has none. */
   readonly lengths = new Uint8Array(256)
   /** The escape of a byte begins at {@link LONGEST_ESCAPE} times its value. */
   readonly texts = zeroedBuffer(256 * LONGEST_ESCAPE)
@@ -35,20 +44,24 @@ export class ByteEscapes {
 }
 
 /**
- * Text under construction, as UTF-8 in one buffer that is used again. Records become lines of text by the million: what is
- * text already is copied here from where it lies, without a separate string or small buffer.
+ * Builds text as UTF-8 in one reusable buffer. Commands print millions of records, so bytes that
+ * are text already are copied straight from their batch, without an intermediate string or buffer.
+ * A very large value is not copied, but inserted lazily with {@link large}.
  */
 export class TextBuffer {
   #buffer = unpooledBuffer(CAPACITY)
   #words = asDataView(this.#buffer)
-  /** Records come from few buffers, so the DataView of the last one is kept. */
+  /**
+   * The buffer that was last copied from, with its DataView below. Records come from few buffers,
+   * so the view can mostly be reused.
+   */
   #source: Buffer = this.#buffer
   #sourceWords = this.#words
   #length = 0
-  /** What comes before the byte at `at`. */
+  /** The lazily inserted texts, each of which belongs before the byte at index `at`. */
   #large: { readonly at: number; readonly pieces: Iterable<string | Buffer> }[] = []
 
-  /** Bytes written so far, without large text. */
+  /** The number of bytes written so far, not counting text from {@link large}. */
   get length(): number {
     return this.#length
   }
@@ -73,13 +86,12 @@ export class TextBuffer {
     return this.#sourceWords
   }
 
-  /** One byte. */
   byte(value: number): void {
     const at = this.#reserve(1)
     this.#buffer[at] = value
   }
 
-  /** Text of characters below U+0080, and short: its characters are stored one by one. */
+  /** Appends a short ASCII string, one character at a time. */
   ascii(text: string): void {
     const { length } = text
     const at = this.#reserve(length)
@@ -87,13 +99,13 @@ export class TextBuffer {
     for (let i = 0; i < length; i++) buffer[at + i] = text.charCodeAt(i)
   }
 
-  /** Any text. */
+  /** Appends any string as UTF-8. */
   text(text: string): void {
     const at = this.#reserve(text.length * 3) // what a UTF-16 unit takes at most
     this.#length = at + this.#buffer.write(text, at, 'utf8')
   }
 
-  /** Bytes, unchanged: UTF-8, or bytes to be printed as they are. */
+  /** Appends bytes unchanged. They are UTF-8, or are meant to be printed raw. */
   bytes(source: Buffer, start = 0, end = source.length): void {
     const length = end - start
     let at = this.#reserve(length)
@@ -155,8 +167,8 @@ export class TextBuffer {
   }
 
   /**
-   * Bytes as they are, but for those that have an escape. Returns whether all of them were ASCII, which saves most callers the
-   * check for UTF-8.
+   * Appends bytes, replacing those that have an escape. Returns whether all of them were ASCII,
+   * which saves most callers the check for UTF-8.
    */
   escaped(source: Buffer, start: number, end: number, { lengths, texts }: ByteEscapes): boolean {
     if (end - start >= LONG_BYTES) {
@@ -181,13 +193,13 @@ export class TextBuffer {
     return bits < 0x80
   }
 
-  /** Takes back what was written since the buffer had this length. */
+  /** Discards everything that was written since the buffer had this length. */
   truncate(length: number): void {
     while ((this.#large.at(-1)?.at ?? -1) > length) this.#large.pop()
     this.#length = length
   }
 
-  /** A safe integer, in decimal. */
+  /** Appends a safe integer in decimal. */
   number(value: number): void {
     if (value < 0) {
       this.byte(0x2d)
@@ -212,7 +224,10 @@ export class TextBuffer {
     }
   }
 
-  /** A finite number as `String` writes it. Up to 15 digits are the shortest form of their double, so most numbers need no search for it. */
+  /**
+   * Appends a finite number as `String` writes it. A decimal of up to 15 digits is the shortest
+   * form of its double, so most numbers need no search for that form.
+   */
   double(value: number): void {
     const size = Math.abs(value)
     const millionths = Math.round(size * MILLION)
@@ -226,14 +241,17 @@ export class TextBuffer {
     while (this.#buffer[this.#length - 1] === 0x30) this.#length--
   }
 
-  /** An int64, in decimal. */
+  /** Appends an int64 in decimal. */
   int64(value: bigint | number): void {
     const number = typeof value === 'number' ? value : int64ToNumber(value)
     if (Number.isSafeInteger(number)) this.number(number)
     else this.ascii(value.toString())
   }
 
-  /** Text that is too large to be held here: {@link parts} takes it when its turn comes. */
+  /**
+   * Appends text that is too large to be copied here. `pieces` is iterated only when {@link parts}
+   * reaches it.
+   */
   large(pieces: Iterable<string | Buffer>): void {
     this.#large.push({ at: this.#length, pieces })
   }
@@ -243,7 +261,10 @@ export class TextBuffer {
     return this.#large.length > 0
   }
 
-  /** All that was written, in order. A part is valid until the next one is requested, or more is written. */
+  /**
+   * Yields everything that was written, in order. A part is valid until the next one is requested,
+   * or more is written.
+   */
   *parts(): Generator<string | Buffer, void, void> {
     let from = 0
     for (const { at, pieces } of this.#large) {
@@ -254,28 +275,32 @@ export class TextBuffer {
     if (this.#length > from) yield this.#buffer.subarray(from, this.#length)
   }
 
-  /** A view of what was written, valid until more is; a copy if there is large text in it. */
+  /**
+   * Returns a view of the text, which is valid until more is written, or a copy if {@link large}
+   * was used.
+   */
   view(): Buffer {
     if (this.hasLarge) return Buffer.concat(Array.from(this.parts(), (part) => Buffer.from(part)))
     return this.#buffer.subarray(0, this.#length)
   }
 
-  /** A view of what was written since the buffer had this length. It is valid until that is cleared or truncated. */
+  /**
+   * Returns a view of the text written since the buffer had this length. It is valid until that
+   * text is cleared or truncated.
+   */
   since(length: number): Buffer {
     return this.#buffer.subarray(length, this.#length)
   }
 
-  /** Undefined at the end. */
+  /** Returns the byte at `position`, or undefined beyond the end. */
   byteAt(position: number): number | undefined {
     return position < this.#length ? this.#buffer[position] : undefined
   }
 
-  /** What was written, as a string. */
   toString(): string {
     return this.view().toString('utf8')
   }
 
-  /** Forgets what was written. */
   clear(): void {
     this.#length = 0
     this.#large = []
@@ -293,7 +318,7 @@ export function acquireTextBuffer(): TextBuffer {
   return pool.pop() ?? new TextBuffer()
 }
 
-/** Takes back a buffer that is no longer used. */
+/** Returns a buffer to the pool. The caller must not use it afterwards. */
 export function releaseTextBuffer(buffer: TextBuffer): void {
   buffer.clear()
   if (pool.length < MAX_POOLED) pool.push(buffer)

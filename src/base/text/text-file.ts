@@ -2,16 +2,20 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { InvalidArgumentError } from '../errors.ts'
 import { CharsetError, Utf8Converter } from './charset.ts'
 
-/** The most that a file may have which is read as a whole: a schema, settings, users or a password. */
+/**
+ * The maximum size of a file that is read as a whole, such as a schema, settings, users or a
+ * password.
+ */
 export const MAX_SMALL_FILE_BYTES = 16 * 1024 * 1024
 
 const CHUNK_BYTES = 65_536
 
 /**
- * The text of a small file in UTF-8, or in UTF-16 with a byte order mark. Every line of the result ends with `\n`, whatever it ended
- * with in the file.
+ * Reads a small text file in UTF-8, or in UTF-16 with a byte order mark. All line ends are
+ * converted to `\n`.
  *
- * Throws InvalidArgumentError for a file of over 16 MiB or in another charset, and what the system throws for one that cannot be read.
+ * Throws InvalidArgumentError for a file of over 16 MiB or in another charset, and the system's
+ * error for one that cannot be read.
  */
 export function readTextFile(path: string): string {
   return decodeText(readSmallFile(path), path)
@@ -48,7 +52,7 @@ export function readSmallFile(path: string): Buffer {
       size += count
     }
   } catch (error) {
-    // The error of a read does not name its file, as that of an open does.
+    // Unlike the error of an open, the error of a read does not name its file, so add the path.
     throw error instanceof Error ? Object.assign(error, { path }) : error
   } finally {
     closeSync(fd)

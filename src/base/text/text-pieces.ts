@@ -1,6 +1,13 @@
+/**
+ * Converts a large key or value to text in pieces of 48 KiB, so that its whole text is never in
+ * memory at once. `TextBuffer.large` (base/text/text-buffer.ts) takes such pieces.
+ */
 import { TextBuffer, type ByteEscapes } from './text-buffer.ts'
 
-/** Bytes that become one piece of text: a multiple of 3, so that pieces in base64 join. */
+/**
+ * The number of bytes that become one piece of text. It is a multiple of 3, so that pieces in
+ * base64 can be concatenated.
+ */
 const PIECE_BYTES = 48 * 1024
 /** A character has at most 3 bytes after its first. */
 const MAX_CONTINUATION_BYTES = 3
@@ -9,9 +16,10 @@ const MAX_CONTINUATION_BYTES = 3
 export const LARGE_BYTES = 64 * 1024
 
 /**
- * Bytes as text, in pieces of at most 48 KiB of bytes. No piece begins inside a character of UTF-8, and none inside a malformed
- * sequence, so that each can be decoded by itself.
- * @param toText for the bytes of one piece
+ * Converts bytes to text in pieces of at most 48 KiB of input. No piece begins inside a UTF-8
+ * character or a malformed sequence, so each can be decoded by itself.
+ *
+ * @param toText converts the bytes of one piece
  */
 export function* textPieces(
   bytes: Buffer,
@@ -32,7 +40,7 @@ export function encodedPieces(
   return fixedPieces(bytes, (piece) => piece.toString(encoding))
 }
 
-/** Pieces of exactly 48 KiB but for the last. */
+/** Converts bytes to text in pieces of exactly 48 KiB of input, except for the last. */
 export function* fixedPieces(
   bytes: Buffer,
   toText: (piece: Buffer) => string | Buffer,
@@ -43,8 +51,8 @@ export function* fixedPieces(
 }
 
 /**
- * Escapes one piece after the other in the same memory, so that a large text leaves no garbage of its own size: what comes
- * back is valid until the next call.
+ * Returns a function that escapes one piece after the other in the same memory, so that a large
+ * text leaves no garbage of its own size. Each result is valid until the next call.
  */
 export function pieceEscaper(escapes: ByteEscapes): (piece: Buffer) => Buffer {
   const out = new TextBuffer()
@@ -55,7 +63,10 @@ export function pieceEscaper(escapes: ByteEscapes): (piece: Buffer) => Buffer {
   }
 }
 
-/** The last position up to `end` at which a character begins, or bytes that are not text. */
+/**
+ * Returns the last position up to `end` at which a UTF-8 character begins, or `end` itself if the
+ * bytes there are malformed.
+ */
 function boundary(bytes: Buffer, end: number): number {
   if (end >= bytes.length) return bytes.length
   for (let at = end; at >= end - MAX_CONTINUATION_BYTES; at--) {

@@ -1,19 +1,30 @@
+/**
+ * Finds runs of non-ASCII text that are safe to print as they are, without decoding them to a
+ * string. This is the fast path of `escapeText` (base/text/escape.ts) for keys and values.
+ */
 import { escapeText } from './escape.ts'
 import { isPlain } from './plain-text.ts'
 
 const CODE_POINTS = 0x110000
-/** UTF-8 writes no smaller code point with 2, 3 and 4 bytes. */
+/**
+ * The smallest code point that UTF-8 encodes with each number of bytes. A smaller one is an invalid
+ * overlong form.
+ */
 const LEAST_BY_LENGTH = [0, 0, 0x80, 0x800, 0x10000]
 const MAX_ASCII_BYTES = 4
 const VISIBLE = 1
 const OTHER = 2
 
-/** The kind of each code point beyond ASCII that has occurred, and 0 for the others. */
+/**
+ * A cache of `VISIBLE` or `OTHER` for each code point beyond ASCII. It has 0 for one that has not
+ * occurred yet.
+ */
 let kinds: Uint8Array | undefined
 
 /**
- * The index after characters from `start` on that are valid UTF-8, and that {@link escapeText} leaves as they are. It passes the
- * few bytes of ASCII between words, and leaves longer runs to a caller that takes them faster.
+ * Returns the end of the run from `start` that is valid UTF-8, and that {@link escapeText} leaves
+ * unchanged. The run includes the few ASCII bytes between words, but stops in longer ASCII text,
+ * which the caller handles faster.
  */
 export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): number {
   const known = (kinds ??= new Uint8Array(CODE_POINTS))
