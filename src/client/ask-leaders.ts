@@ -6,17 +6,22 @@ import { METADATA } from './exchanges.ts'
 import { nameOf, type Place } from './place.ts'
 import { refusal } from './refusal.ts'
 
-/** Asks a leader about its partitions, and returns the answer or the error of each. An error that it throws counts for all. */
+/**
+ * Sends one request to a leader about its partitions, and returns a function that gives the result
+ * or error of each partition. A KafkatsError that it throws becomes the error of all of them.
+ */
 export type LeaderQuestion<T> = (
   leader: number,
   places: readonly Place[],
 ) => Promise<(place: Place) => T | KafkatsError>
 
 /**
- * Asks each leader once about all its partitions. A partition without a leader fails at once, because it should not hold up the
- * others; other retriable failures are repeated.
+ * Looks up the leaders of the partitions, and calls `ask` once for each leader with all its
+ * partitions. A partition without a leader fails at once, so that it does not delay the others.
+ * Partitions with any other retriable error are retried.
  *
- * @returns by {@link nameOf}, the answer of each partition or why it has none
+ * @returns the result or error of each partition, keyed by {@link partitionNameOf}, such as
+ * `orders-0`
  */
 export async function askLeaders<T>(
   cluster: Cluster,

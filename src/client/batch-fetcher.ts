@@ -11,48 +11,65 @@ import { divergingEpochOf } from './replica-fetcher/replica-fetch.ts'
 import type { Fetched, TopicFetcher } from './topic-fetcher.ts'
 import type { TopicPartition } from './topic-partition.ts'
 
-/** A broker returns records that it has at once; after this many empty responses it has none. */
+/**
+ * The number of consecutive empty responses after which a read fails. A broker that has the records
+ * returns them at once.
+ */
 const EMPTY_RESPONSES = 20
 
+/** The offsets to read from one partition. */
 export interface OffsetRange {
   readonly startOffset: bigint
   /** The first offset that is not read; undefined to continue with what is appended. */
   readonly endOffset: bigint | undefined
-  /** The user has named no offset, so it is no error if retention has removed the start before the first fetch. */
+  /**
+   * Whether reading may start at the log start offset if retention has deleted `startOffset` before
+   * the first fetch. It is set if the user named no offset.
+   */
   readonly mayStartLater?: boolean | undefined
-  /** For a partition that is followed: the end of its log when reading began. */
+  /**
+   * The log end offset when reading began, if the partition is followed (`--follow`). Undefined for
+   * a read that ends.
+   */
   readonly followsFrom?: bigint | undefined
 }
 
 export type FetchEvent =
   | (CheckedBatch & { readonly kind: 'batch'; readonly isAborted: boolean })
-  /** The log of a partition that is followed has lost records, and reading continues at this offset. */
+  /**
+   * A warning that the log of a followed partition has lost records. Reading continues at `offset`.
+   */
   | { readonly kind: 'note'; readonly text: string; readonly offset: bigint }
 
-/** A fetch whose response has not been taken yet. */
+/** A prefetch: a fetch that has been sent, and whose response has not been consumed yet. */
 interface Ahead {
   readonly response: Promise<Fetched>
   isSettled: boolean
 }
 
 /**
- * The batches of a range of one partition, fetched one response ahead. Reading either reaches the end of the range or fails.
+ * Reads the batches in an offset range of one partition from its leader, and prefetches one
+ * response. A read either reaches the end of the range or fails.
  *
- * A partition that is followed waits only for the records that its log had at first. Beyond them, each {@link refresh} lets it take
- * one response that has arrived, so that neither an idle nor a busy partition holds up the others.
+ * A partition that is followed (`--follow`) waits only for the records that its log had when
+ * reading began. Beyond them, each {@link refresh} lets it consume one response that has already
+ * arrived, so that neither an idle nor a busy partition delays the others.
  */
 export class BatchFetcher {
   readonly #fetcher: TopicFetcher
   readonly #from: TopicPartition
   readonly range: OffsetRange
   readonly #position: ConsumerPosition
-  /** The offset up to which responses are waited for. */
+  /** {@link next} waits for responses only while the position is below this offset. */
   #waitsUntil: bigint
   #mayStartLater: boolean
   /** The epoch of the leader whose log is known to agree with what was read. */
   #agreedEpoch: number | undefined
   #ready: Iterator<FetchEvent> | undefined
-  /** Returns, or throws, what has stopped {@link passFetched}. */
+  /**
+   * Returns the event, or throws the error, at which {@link passFetched} stopped. The next read
+   * calls it first.
+   */
   #held: (() => FetchEvent) | undefined
   #ahead: Ahead | undefined
   #isEarly = false
@@ -72,7 +89,7 @@ export class BatchFetcher {
     return this.#from.name
   }
 
-  /** Nothing that is appended can belong to the range. */
+  /** Whether the whole range has been returned, so that no later append can belong to it. */
   get isAtEnd(): boolean {
     return this.#hasAll && this.#ready === undefined
   }
@@ -90,7 +107,10 @@ export class BatchFetcher {
     return this.range.followsFrom !== undefined
   }
 
-  /** Whether a new one with these arguments would read the same. */
+  /**
+   * Whether a new `BatchFetcher` with these arguments would read the same range through the same
+   * fetcher.
+   */
   isFor(fetcher: TopicFetcher, { startOffset, endOffset }: OffsetRange): boolean {
     const own = this.range
     return (
@@ -114,22 +134,28 @@ export class BatchFetcher {
   }
 
   /**
-   * Fetches before it is this partition's turn. The response counts only if it holds the whole range, because retention may delete
-   * the records that follow it before the turn comes. A failure may be over by then too.
+   * Prefetches before it is this partition's turn to be read. The response is used only if it holds
+   * the whole range, because retention may delete the records that follow it before the turn comes.
+   * An error is discarded too, because its cause may have passed by then.
    */
   fetchEarly(): void {
     this.#isEarly = true
     this.fetchAhead()
   }
 
+  /**
+   * Starts a fetch for a followed partition, and lets {@link next} consume the response if it has
+   * arrived.
+   */
   refresh(): void {
     this.#isRefreshed = true
     this.fetchAhead()
   }
 
   /**
-   * Undefined at the end, and while a followed partition has nothing more. Throws CorruptBatchError for a response after which
-   * reading cannot continue, and BrokerRefusedError if a log that is not followed loses records of the range.
+   * Returns the next batch or note. Returns undefined at the end of the range, and while a followed
+   * partition has nothing more. Throws CorruptBatchError for a response after which reading cannot
+   * continue, and BrokerRefusedError if a log that is not followed loses records of the range.
    */
   next(): FetchEvent | undefined | Promise<FetchEvent | undefined> {
     const found = this.#nextFetched()
@@ -142,7 +168,10 @@ export class BatchFetcher {
     return undefined
   }
 
-  /** Passes the batches of the response at hand as long as `take` returns true. What stops it is left to {@link next}. */
+  /**
+   * Passes the remaining batches of the current response to `take` for as long as it returns true.
+   * The declined batch, damaged batch, note or error that stops the loop is left for {@link next}.
+   */
   passFetched(take: (batch: Batch, isAborted: boolean) => boolean): void {
     try {
       for (;;) {
@@ -153,7 +182,7 @@ export class BatchFetcher {
         return
       }
     } catch (error) {
-      // The batches that were passed come before the error.
+      // The error is deferred, so that the caller handles the batches before it first.
       this.#held = () => {
         throw error
       }
@@ -185,7 +214,8 @@ export class BatchFetcher {
             .catch(() => undefined)
         : response)
     } catch (error) {
-      // The reader may try again later, and needs no share of the responses until then.
+      // The caller may try again later. Until then, this partition needs no share of the bytes of a
+      // fetch.
       this.close()
       throw error
     } finally {
@@ -243,7 +273,10 @@ export class BatchFetcher {
     if (isStuck) throw this.#position.stuck()
   }
 
-  /** The leader has no record at the position. */
+  /**
+   * Handles OFFSET_OUT_OF_RANGE: moves the position into the leader's offset range, or throws if a
+   * read that ends has lost records.
+   */
   #moveInto({ logStartOffset, endOffset }: LeaderRange, leaderEpoch: number): FetchEvent[] {
     const { offset } = this.#position
     const wasCompared = (this.#agreedEpoch ?? leaderEpoch) !== leaderEpoch
@@ -253,7 +286,8 @@ export class BatchFetcher {
       return this.#truncated()
     }
     if (offset >= logStartOffset) {
-      // A leader answers like this too if it does not know the epoch that it is to compare.
+      // A leader also returns this error if it does not know the last fetched epoch that it was
+      // asked to validate.
       if (wasCompared) return []
       throw this.#from.refused(ERROR_CODES.OFFSET_OUT_OF_RANGE, 'returns no records of')
     }
@@ -293,7 +327,10 @@ export class BatchFetcher {
   }
 }
 
-/** The whole batches before what is none, which the next answer begins with. */
+/**
+ * Returns the complete batches at the start of `records`. Corrupt bytes after them are left for the
+ * next response, which begins with them and then throws.
+ */
 function wholeBatches(records: Buffer): Batch[] {
   const batches: Batch[] = []
   try {

@@ -1,4 +1,4 @@
-/** The partitions of a response, by names such as `orders-0`. */
+/** Indexes the partitions of a response by names such as `orders-0`. */
 export function byPartitionName<P extends { readonly partitionIndex: number }>(
   topics: readonly { readonly name: string | null; readonly partitions: readonly P[] }[],
 ): Map<string, P> {

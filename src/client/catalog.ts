@@ -1,3 +1,7 @@
+/**
+ * Reads the topics of a running cluster and their configs, with the Metadata and DescribeConfigs
+ * requests.
+ */
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import type { DescribeConfigsRequest } from '../protocol/messages/describe-configs-request.ts'
@@ -14,37 +18,48 @@ import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 export interface ClusterTopic extends TopicLeaders {
   readonly name: string
   readonly isInternal: boolean
-  /** The fewest replicas of a partition. One that is being moved has more. */
+  /**
+   * The smallest replica count among the partitions. A partition that is being reassigned has more.
+   */
   readonly replicationFactor: number
 }
 
-/** What a cluster tells those who may read its topics. */
+/** The id, brokers and topics of a cluster, as far as the user is authorized to see them. */
 export interface Catalog {
   readonly clusterId: string
-  /** The node ids of the brokers that run. */
+  /** The node ids of the live brokers. */
   readonly brokers: readonly number[]
   readonly topics: ReadonlyMap<string, ClusterTopic>
 }
 
-/** A setting of a topic that was made somewhere in the cluster. */
+/**
+ * A config of a topic whose value is not Kafka's default: it is set on the topic or on the brokers.
+ */
 export interface TopicSetting {
   readonly name: string
   readonly value: string
-  /** For the topic itself, not for all of them. */
+  /** Whether the config is set on the topic itself, and not inherited from the brokers. */
   readonly isOwn: boolean
 }
 
+/** The resource type of a topic in the config requests. Kafka: common/config/ConfigResource.Type */
 export const TOPIC_RESOURCE = 2
-/** Where a setting comes from. Kafka: common/requests/DescribeConfigsResponse.ConfigSource */
+/** The sources of a config's value. Kafka: common/requests/DescribeConfigsResponse.ConfigSource */
 export const TOPIC_CONFIG = 1
 const DEFAULT_CONFIG = 5
 
-/** Whether a topic's error code leaves open what was asked. A topic may be deleted at any time, which is no failure. */
+/**
+ * Whether a topic's error code means that the request failed. An unknown topic is no failure,
+ * because a topic may be deleted at any time.
+ */
 export function isTopicFailure(errorCode: number): boolean {
   return errorCode !== ERROR_CODES.NONE && errorCode !== ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION
 }
 
-/** Why a response to Metadata does not describe a topic that may exist. */
+/**
+ * Returns the error if a Metadata response fails to describe a topic that may exist, and otherwise
+ * undefined.
+ */
 export function topicFailure(
   { bootstrap }: Cluster,
   { errorCode, name }: MetadataResponseTopic,
@@ -53,7 +68,10 @@ export function topicFailure(
   return refusal(errorName(errorCode), `${bootstrap} does not describe the topic ${name}`)
 }
 
-/** Asks once for all topics that the user may see. Throws BrokerRefusedError for a response that may lack some. */
+/**
+ * Requests the metadata of all topics that the user may see, without retries. Throws
+ * BrokerRefusedError for a response that may lack some.
+ */
 export async function readAllMetadata(
   cluster: Cluster,
   exchange: typeof METADATA | typeof METADATA_WITH_IDS = METADATA,
@@ -67,7 +85,10 @@ export async function readAllMetadata(
   return response
 }
 
-/** {@link readAllMetadata} with the id of each topic. Throws BrokerRefusedError for a Kafka before 2.8. */
+/**
+ * Reads all topics with their ids, as {@link readAllMetadata} does. Throws BrokerRefusedError for a
+ * Kafka before 2.8.
+ */
 export async function readCatalog(cluster: Cluster): Promise<Catalog> {
   const { clusterId, brokers, topics } = await readAllMetadata(cluster, METADATA_WITH_IDS)
   return {
@@ -86,8 +107,9 @@ function topicOf(topic: MetadataResponseTopic): ClusterTopic[] {
 }
 
 /**
- * The settings of topics, by their names. They are undefined if the user may not see them, or if retries have not helped.
- * @param mayRepeat false ends the retries
+ * Returns the non-default configs of topics, keyed by topic name. A topic's value is undefined if
+ * the user may not see its configs, or if retries have not helped.
+ * @param mayRepeat called after each retriable failure; false ends the retries
  */
 export async function readSettings(
   cluster: Cluster,

@@ -2,7 +2,10 @@ import { KafkatsError } from '../base/errors.ts'
 import type { ClientCertificate, ClientCredentials } from './credentials.ts'
 import { isDropped } from './unreachable.ts'
 
-/** The certificate that a node has accepted, by the first one of its keystore. A client keeps it, so that it stays the same user. */
+/**
+ * The certificate that a node has accepted, keyed by the first certificate of its keystore. Later
+ * connections use only that one, so that the client keeps the same principal.
+ */
 const ACCEPTED = new WeakMap<ClientCertificate, ClientCertificate>()
 
 /**

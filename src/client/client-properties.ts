@@ -10,18 +10,20 @@ import { hasTokenSource, tokenLoginOf } from './oauth.ts'
 
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const JAAS = 'sasl.jaas.config'
-/** Node's timers overflow above it. */
+/** The largest allowed timeout. Node's timers overflow above it. */
 const MAX_TIMEOUT_MS = 0x7fffffff
 
-/** The settings that a file has. */
+/** The client settings that a properties file specifies. */
 export type ClientProperties = { [Name in keyof ClientSettings]?: ClientSettings[Name] | undefined }
 
 /**
- * Reads the file that Kafka's tools take with `--command-config`, or kcat with `-F`. Where a file has Java's and librdkafka's name for a
- * setting, Java's counts. One note names the settings that are ignored and could matter. No message shows a password or a key.
+ * Reads the file that Kafka's tools take with `--command-config`, or kcat with `-F`. If a file has
+ * both Java's and librdkafka's name for a setting, Java's wins. A single note to the user names the
+ * ignored settings that could matter. No message shows a password or a key.
  *
- * Kafka: clients/CommonClientConfigs.java, common/config/SslConfigs.java, common/config/SaslConfigs.java
- * @param given what goes before the file; the result includes it
+ * Kafka: clients/CommonClientConfigs.java, common/config/SslConfigs.java,
+ * common/config/SaslConfigs.java
+ * @param given the settings from flags, which override the file; the result includes them
  * @throws InvalidConfigError
  */
 export async function readClientProperties(
@@ -66,7 +68,7 @@ async function interpret(file: string, given: GivenSettings): Promise<ClientProp
 
 async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<ClientProperties> {
   const { get } = values
-  // What a flag overrides needs no note.
+  // Settings that a flag overrides are marked as used, so that they are not reported as ignored.
   if (tlsCa !== undefined)
     for (const prefix of ['ssl.truststore.', 'ssl.ca.']) values.takeAll(prefix)
   const authorities = tlsCa ?? (await authoritiesOf(get)) ?? systemAuthorities()
@@ -82,7 +84,10 @@ async function tlsOf(values: ConfigValues, { tlsCa }: GivenSettings): Promise<Cl
   }
 }
 
-/** @param options of `sasl.jaas.config` */
+/**
+ * Builds the SASL login from the flags, or else from the file.
+ * @param options the options of the login module in `sasl.jaas.config`
+ */
 async function loginOf(
   values: ConfigValues,
   options: ConfigValues,
@@ -138,7 +143,10 @@ function hasTokensOfAws(values: ConfigValues, options: ConfigValues): boolean {
   )
 }
 
-/** Java's producer ignores `partitioner.ignore.keys` beside a class. kcat also takes the prefix `topic.`. */
+/**
+ * Returns the setting that chooses the partitioner, if the file has one. Java's producer ignores
+ * `partitioner.ignore.keys` if a class is set. kcat also accepts the prefix `topic.`.
+ */
 function partitionerOf(get: Setting, file: string): ConfiguredPartitioner | undefined {
   const [setting] = Object.entries({
     'partitioner.class': get('partitioner.class'),
@@ -159,7 +167,10 @@ function timeoutOf(get: Setting, name: string): number | undefined {
   )
 }
 
-/** A value that is no number of milliseconds leaves the default. librdkafka gives the first name to this interval. */
+/**
+ * Returns the interval at which metadata is refreshed, under librdkafka's name or else Java's.
+ * Returns undefined, for the default, if the value is not a number of milliseconds.
+ */
 function metadataMaxAgeOf(get: (name: string) => string | undefined): number | undefined {
   const text = get('topic.metadata.refresh.interval.ms') ?? get('metadata.max.age.ms') ?? ''
   return /^\d+$/.test(text) ? Number(text) : undefined

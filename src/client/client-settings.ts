@@ -1,31 +1,40 @@
 import type { ClientCredentials, PasswordLogin } from './credentials.ts'
 
-/** What the flags of a command say about connecting. They go before the file. */
+/**
+ * The connection settings that the user gives as flags. They override the settings of the
+ * properties file.
+ */
 export interface GivenSettings {
   /** A `client.properties` of Kafka's tools, or a file of kcat. */
   readonly propertiesFile?: string | undefined
   /** Connect with TLS even without {@link tlsCa}. */
   readonly tls?: boolean | undefined
-  /** The protocol with TLS that an address begins with. It does not switch TLS on, but forbids a connection without. */
+  /**
+   * The security protocol with TLS that prefixes a bootstrap address, such as `SSL`. It does not
+   * switch TLS on, but forbids a connection without TLS.
+   */
   readonly tlsProtocol?: string | undefined
-  /** PEM of the authorities to trust; given, connections use TLS. */
+  /** The certificate authorities to trust, in PEM. If they are given, connections use TLS. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: GivenLogin | undefined
   readonly retryTimeoutMs?: number | undefined
-  /** Called with the settings of the file that are ignored. */
+  /** Receives notes for the user, such as the names of the file's settings that are ignored. */
   readonly onNote?: ((text: string) => void) | undefined
-  /** What these settings have been resolved to. The file may be a pipe, which can be read only once. */
+  /**
+   * The result of resolving these settings earlier. It is reused because the file may be a pipe,
+   * which can be read only once.
+   */
   readonly resolved?: ClientSettings | undefined
 }
 
 export interface GivenLogin extends Pick<PasswordLogin, 'user' | 'password'> {
-  /** By default that of the file, or else SCRAM-SHA-512. */
+  /** The SASL mechanism. It defaults to that of the properties file, or else to SCRAM-SHA-512. */
   readonly mechanism?: PasswordLogin['mechanism'] | undefined
 }
 
 /** The partitioner that a client's file names. */
 export interface ConfiguredPartitioner {
-  /** It has the form `name=value`. */
+  /** The line of the file that chooses the partitioner, as `name=value`. */
   readonly setting: string
   readonly file: string
 }
@@ -39,8 +48,11 @@ export interface ClientSettings extends ClientCredentials {
   readonly partitioner?: ConfiguredPartitioner | undefined
   /** How long one response may take. */
   readonly requestTimeoutMs: number
-  /** Batches carry a producer id and a sequence, by which a broker recognizes one that is sent again. */
+  /**
+   * Whether batches carry a producer id and a sequence, by which a broker recognizes a duplicate
+   * (`enable.idempotence`).
+   */
   readonly isIdempotent: boolean
-  /** How long a reader uses what it knows of a topic's partitions and their offsets. */
+  /** How long a reader caches a topic's partitions and their offsets. */
   readonly metadataMaxAgeMs: number
 }

@@ -27,8 +27,8 @@ export interface ClusterOptions extends GivenSettings {
   /** Called when requests have failed for some seconds and are still repeated. */
   readonly onNote?: ((text: string) => void) | undefined
   /**
-   * The caller continues without a topic that is deleted, and with one that is created again. A request for the old topic then
-   * throws TopicGoneError at once.
+   * Whether the caller can continue when a topic is deleted or created again. If so, a request for
+   * the old topic throws TopicGoneError at once, without retries.
    * @internal
    */
   readonly outlivesTopics?: boolean | undefined
@@ -39,29 +39,40 @@ export interface ClusterOptions extends GivenSettings {
   readonly sameAs?: Cluster | undefined
 }
 
-/** The brokers of a cluster, by their ids. */
+/** The part of a {@link Cluster} that sends requests to brokers by their ids. */
 export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close'>
 
-/** An address where no broker has ever answered is most likely wrong, so the first contact is not repeated for long. */
+/**
+ * How long the first connection is retried. It is short, because an address where no broker has
+ * ever answered is most likely wrong.
+ */
 const FIRST_CONTACT_MS = 700
+/**
+ * The user gets a note once retries have lasted this long, or if a quota imposes a wait this long.
+ */
 const NOTE_AFTER_MS = 3000
-/** `max.in.flight.requests.per.connection` */
+/**
+ * The maximum number of unanswered requests on a connection, as in
+ * `max.in.flight.requests.per.connection`.
+ */
 export const MAX_IN_FLIGHT = 5
 
 type TopicsByName = ReadonlyMap<string | null, MetadataResponseTopic>
 
+/** A connection to one address, which may still be opening. */
 interface Link {
   readonly node: Promise<NodeConnection>
-  /** What {@link node} has resolved to. */
+  /** The connection, once {@link node} has resolved. */
   opened?: NodeConnection
   readonly closing: AbortController
 }
 
 /**
- * A cluster as its clients see it: the addresses of its brokers, a connection to each, and one deadline for repeating requests.
+ * The client of a running cluster. It keeps the addresses of the brokers and a connection to each,
+ * routes requests, and retries them for a configured time.
  *
- * Every connection must answer with the cluster id of the first before it gets a request, because a broker may advertise an
- * address at which another cluster listens, such as `localhost:9092`.
+ * Every connection must answer with the cluster id of the first before it gets a request, because a
+ * broker may advertise an address at which another cluster listens, such as `localhost:9092`.
  */
 export class Cluster {
   readonly bootstrap: string
@@ -69,18 +80,30 @@ export class Cluster {
   readonly outlivesTopics: boolean
   readonly #onNote: ClusterOptions['onNote']
   readonly #closing = new AbortController()
-  /** By `host:port`, with a suffix for the connection that fetches. */
+  /**
+   * The connections, keyed by `host:port`. The separate connection for Fetch requests has the
+   * suffix ` fetch`.
+   */
   readonly #links = new Map<string, Link>()
-  /** By node id, from the latest metadata that named the broker. */
+  /** The address of each broker by its node id, from the latest metadata that named the broker. */
   readonly #brokers = new Map<number, Address>()
-  /** Where a request for any broker goes, in the order in which they are tried; by `host:port`. */
+  /**
+   * The addresses for a request that any broker can answer, in the order in which they are tried,
+   * keyed by `host:port`.
+   */
   readonly #candidates: Map<string, Address>
   /** The ids that topics had when they were first looked up. */
   readonly #topicIds = new Map<string, string>()
-  /** Partitions that fail together share one request for the leaders of their topic. */
+  /**
+   * The leader lookups in flight, keyed by topic. Partitions that fail together share one lookup.
+   */
   readonly #lookups = new Map<string, Promise<TopicLeaders>>()
-  /** The topics that are looked up at the same moment share one request. */
+  /**
+   * The Metadata request that is about to be sent. The topics that are looked up before the next
+   * microtask share it.
+   */
   #gathered: { readonly names: Set<string>; readonly topics: Promise<TopicsByName> } | undefined
+  /** The address and cluster id of the first node that answered. */
   #first: AnsweredClusterId | undefined
   #notedAtMs = -Infinity
   #isThrottleNoted = false
@@ -101,8 +124,9 @@ export class Cluster {
   }
 
   /**
-   * Close what it returns.
-   * @throws BrokerUnreachableError, BrokerRefusedError for a login that is rejected, InvalidConfigError
+   * Connects to a bootstrap address. The caller must close the result.
+   * @throws BrokerUnreachableError, BrokerRefusedError for a login that is rejected,
+   * InvalidConfigError
    */
   static async connect(options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options, await resolveSettings(options))
@@ -132,7 +156,8 @@ export class Cluster {
           failures.push((await protocolMismatch(address, this.settings, error)) ?? error)
         }
       }
-      // Only an error that knows its cause has a hint.
+      // An error with a hint has a known cause, as has a certificate problem, so a retry would not
+      // help.
       const known = failures.find((each) => each.hint !== undefined || isCertificateProblem(each))
       if (known !== undefined) throw known
       if (await retries.pause()) continue
@@ -144,9 +169,9 @@ export class Cluster {
   }
 
   /**
-   * Repeats an attempt after the errors that Kafka calls retriable and after a lost connection, until the deadline of
-   * {@link ClientSettings.retryTimeoutMs}.
-   * @param mayRepeat narrows which errors those are
+   * Runs `attempt`, and repeats it after the errors that Kafka calls retriable and after a lost
+   * connection, for up to {@link ClientSettings.retryTimeoutMs}.
+   * @param mayRepeat returns false for a retriable error that is to be thrown at once
    */
   async retrying<T>(
     attempt: () => Promise<T>,
@@ -176,7 +201,8 @@ export class Cluster {
   }
 
   /**
-   * {@link retrying} for an attempt of which parts can fail. It is repeated while one of those failures is retriable.
+   * Like {@link retrying}, for an attempt whose result can hold partial failures. The attempt is
+   * repeated while one of those failures is retriable.
    * @returns the last result, with the failures that have remained
    */
   async retryingParts<T>(
@@ -205,7 +231,10 @@ export class Cluster {
     this.#onNote?.(`${error.message}${name}; trying again for up to ${retryTimeoutMs / 1000} s`)
   }
 
-  /** Without a note, a long wait would look like a command that hangs. */
+  /**
+   * Tells the user once about a long wait for a quota, which would otherwise look like a command
+   * that hangs.
+   */
   readonly #noteThrottle = (ms: number): void => {
     if (ms < NOTE_AFTER_MS || this.#isThrottleNoted) return
     this.#isThrottleNoted = true
@@ -236,7 +265,9 @@ export class Cluster {
     }
   }
 
-  /** {@link leadersOf} as one attempt, for a request that is being repeated. */
+  /**
+   * Like {@link leadersOf} but without retries, for a caller that is already inside a retry loop.
+   */
   currentLeadersOf(topic: string): Promise<TopicLeaders> {
     let lookup = this.#lookups.get(topic)
     if (lookup === undefined) {
@@ -301,7 +332,10 @@ export class Cluster {
     throw this.#noneAnswers(failures)
   }
 
-  /** Sends a request to one broker, once. Errors inside the response are the caller's. */
+  /**
+   * Sends a request to one broker, without retries. The caller must check the error codes inside
+   * the response.
+   */
   send<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     return this.#withBroker(brokerId, (address) => this.#sendTo(address, exchange, value))
   }
@@ -321,7 +355,10 @@ export class Cluster {
     return Promise.resolve()
   }
 
-  /** Makes a failure name the broker. */
+  /**
+   * Calls `work` with a broker's address, and adds the broker's id to the message of a connection
+   * error.
+   */
   async #withBroker<T>(brokerId: number, work: (address: Address) => Promise<T>): Promise<T> {
     if (!this.#brokers.has(brokerId)) await this.sendToAny(METADATA, metadataRequest([]))
     const address = this.#brokers.get(brokerId)
@@ -358,7 +395,7 @@ export class Cluster {
     const key = formatHostPort(address) + (request.apiKey === FETCH.request.apiKey ? ' fetch' : '')
     let link = this.#links.get(key)
     if (link === undefined || link.opened?.isClosed === true) {
-      // A connection that was closed during a renewal could otherwise open again.
+      // A connection that was closed while it renewed its login could otherwise open again.
       link?.closing.abort()
       const closing = new AbortController()
       const { settings } = this
@@ -382,7 +419,10 @@ export class Cluster {
     return link.opened
   }
 
-  /** Takes the first metadata of a new connection, and throws if it is that of another cluster. A failing broker names none. */
+  /**
+   * Checks the first Metadata response of a new connection, and throws if it has the id of another
+   * cluster. A failing broker returns no id, and is accepted.
+   */
   #admit(address: Address, metadata: MetadataResponse): void {
     const { clusterId } = metadata
     if (clusterId) {
@@ -406,7 +446,7 @@ export class Cluster {
     this.#candidates.set(formatHostPort(address), address)
   }
 
-  /** One error for the failures at all addresses. */
+  /** Combines the failures at all addresses into one error. */
   #noneAnswers(failures: readonly KafkatsError[], hint?: string): KafkatsError {
     const messages = failures.map(({ message }) => message)
     const message =
@@ -433,7 +473,10 @@ const NO_TOPIC = {
 /** How long a broker may take to create a topic. */
 const CREATION_MS = 5000
 
-/** @param topics null for all */
+/**
+ * Builds a Metadata request.
+ * @param topics the names of the topics, or null for all topics
+ */
 export function metadataRequest(topics: readonly string[] | null, create = false): MetadataRequest {
   return {
     topics: topics?.map((name) => ({ topicId: ZERO_UUID, name })) ?? null,
@@ -453,7 +496,7 @@ function isUnknownTopic(error: unknown): boolean {
   return error instanceof KafkatsError && error.kafkaError === 'UNKNOWN_TOPIC_OR_PARTITION'
 }
 
-/** The same error of a broker or a connection in other words. */
+/** Copies an error of a broker or a connection, with another message and hint. */
 export function reworded(
   error: KafkatsError,
   message: string,

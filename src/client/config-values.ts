@@ -3,7 +3,10 @@ import { InvalidConfigError } from '../base/errors.ts'
 /** Returns the value of a setting; undefined if it is missing or empty. */
 export type Setting = (name: string) => string | undefined
 
-/** These settings decide about security, or about which records a client reads or writes, and how. The others only tune it. */
+/**
+ * The settings that are reported if kafkats ignores them. They affect security, or which records a
+ * client reads or writes, and how. All other settings only tune a client.
+ */
 const COULD_MATTER = [
   /^(ssl|sasl|security|oauth|https)\./,
   /^aws(Profile|Role|Region)/,
@@ -11,7 +14,10 @@ const COULD_MATTER = [
   /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
   /^(topic\.)?(transactional\.id|compression\.(type|codec)|(key|value)\.serializer)$/,
 ]
-/** These ask for what kafkats does anyway. They are matched against `name=value`. */
+/**
+ * The exceptions to {@link COULD_MATTER}: settings that ask for what kafkats does anyway. They are
+ * matched against `name=value`.
+ */
 const HARMLESS = [
   /^[^=]*=$/,
   /^(oauth\.)?ssl\.((key|trust)store\.(type|password)|key\.password)=/,
@@ -24,7 +30,10 @@ const HARMLESS = [
   /^(topic\.)?(auto\.offset\.reset=(earliest|smallest|beginning)|compression\.\w+=none)$/,
 ]
 
-/** The settings of a client's file or the options of its login module. It remembers which were used, so that the others can be named. */
+/**
+ * The settings of a client's properties file, or the options of its JAAS login module. The class
+ * tracks which settings were used, so that the ignored ones can be reported to the user.
+ */
 export class ConfigValues {
   readonly #values: ReadonlyMap<string, string>
   readonly #used = new Set<string>()
@@ -33,7 +42,10 @@ export class ConfigValues {
     this.#values = values
   }
 
-  /** Throws InvalidConfigError for a value that a config provider would fill in. */
+  /**
+   * Returns the trimmed value and marks the setting as used. Throws InvalidConfigError for a value
+   * that a config provider would fill in.
+   */
   readonly get: Setting = (name) => {
     // Unlike `trim`, Java keeps a no-break space, which is also the second byte of an "à" in UTF-8.
     const value = this.exact(name)?.replace(/^[\0- ]+|(?<![\0- ])[\0- ]+$/g, '')
@@ -46,13 +58,13 @@ export class ConfigValues {
     return value === '' ? undefined : value
   }
 
-  /** Returns the value with its blanks, even if it is empty. */
+  /** Returns the untrimmed value, even if it is empty, and marks the setting as used. */
   exact(name: string): string | undefined {
     this.#used.add(name)
     return this.#values.get(name)
   }
 
-  /** Whether a setting has such a value. That does not count as a use. */
+  /** Whether a setting's value matches the pattern. The setting is not marked as used. */
   matches(name: string, pattern: RegExp): boolean {
     return pattern.test(this.#values.get(name)?.trim() ?? '')
   }
@@ -61,14 +73,20 @@ export class ConfigValues {
     return [...this.#values.keys()]
   }
 
-  /** A value that is none of the choices counts as ignored. */
+  /**
+   * Returns a setting's value in lower case if it is one of the choices. With any other value, the
+   * setting counts as ignored.
+   */
   choice<T extends string>(name: string, choices: readonly T[]): T | undefined {
     const found = choices.find((each) => each === this.#values.get(name)?.trim().toLowerCase())
     if (found !== undefined) this.#used.add(name)
     return found
   }
 
-  /** Uses all settings whose names begin with a prefix, and returns them without it. */
+  /**
+   * Marks all settings whose names begin with a prefix as used, and returns them without the
+   * prefix.
+   */
   takeAll(prefix: string): [name: string, value: string][] {
     const names = [...this.#values.keys()].filter((name) => name.startsWith(prefix))
     return names.map((name) => [name.slice(prefix.length), this.exact(name) ?? ''])

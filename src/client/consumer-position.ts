@@ -4,21 +4,28 @@ import { MAGIC_VALUE_V2 } from '../records/layout.ts'
 
 export interface CheckedBatch {
   readonly batch: Batch
-  /** Its offsets, which no checksum covers, cannot be right. */
+  /**
+   * The error if the batch's offsets, which no checksum covers, cannot be right. Otherwise
+   * undefined.
+   */
   readonly error: CorruptBatchError | undefined
 }
 
 const DAMAGE_HINT = '"kafkats verify" on the directory of the partition shows what is damaged'
 
 /**
- * Where the reading of a partition continues, and the leader epochs of what was read. A batch with offsets that are not possible
- * does not move it.
+ * The offset at which a consumer's next fetch of a partition starts, and the leader epochs of the
+ * batches that it has read. The class checks the offsets of each fetched batch, and a batch with
+ * impossible offsets does not move the position.
  */
 export class ConsumerPosition {
   readonly #name: string
   /** The smallest offset that the next batch can end with. */
   #nextOffset: bigint
-  /** Only the first batch of a reading may begin before the offset that was asked for. */
+  /**
+   * Whether no batch has been accepted since the start or the last seek. Only the first batch may
+   * begin before the requested offset.
+   */
   #isFirst = true
   #epochs: { readonly epoch: number; readonly startOffset: bigint }[] = []
   #lastEpoch: number | undefined
@@ -37,13 +44,17 @@ export class ConsumerPosition {
     return this.#lastEpoch
   }
 
-  /** Moves past the batches of a response, but not further than `endOffset` needs, and returns those batches. */
+  /**
+   * Checks the batches of a response, moves past the valid ones, and returns the checked batches.
+   * Stops once the position has reached `endOffset`.
+   */
   advance(batches: readonly Batch[], highWatermark: bigint, endOffset?: bigint): CheckedBatch[] {
     const checked: CheckedBatch[] = []
     let hasValid = false
     for (const [index, batch] of batches.entries()) {
       if (endOffset !== undefined && this.#nextOffset >= endOffset) break
-      // A broker that finds its place by an offset that is too high answers with what comes before.
+      // A broker that locates the fetch by a corrupt offset that is too high returns earlier
+      // batches, which are skipped.
       if (!hasValid && this.#isBefore(batch)) continue
       const following = batches[index + 1]
       const error = this.#offsetProblem(batch, following, highWatermark)
@@ -71,7 +82,10 @@ export class ConsumerPosition {
     this.#isFirst = true
   }
 
-  /** The error for a response that does not lead further. Another fetch of the same offset would return the same. */
+  /**
+   * Returns the error for a response that did not move the position. Another fetch of the same
+   * offset would return the same bytes.
+   */
   stuck(): CorruptBatchError {
     return new CorruptBatchError(
       `the broker returns no valid batch of ${this.#name} that continues at offset ${this.#nextOffset}`,
@@ -86,7 +100,11 @@ export class ConsumerPosition {
     this.#isFirst = false
   }
 
-  /** Whether a gap is real shows only with the batch that follows, so the batch after it has to be fetched again with that one. */
+  /**
+   * Whether the last batch of a response may follow a gap in the offsets, and is not the last batch
+   * of the log. Only the next batch shows whether the gap is real, so the two must be fetched again
+   * together.
+   */
   #isInDoubt(batch: Batch, highWatermark: bigint): boolean {
     const hasNoGap = batch.magic >= MAGIC_VALUE_V2 && batch.baseOffset === this.#nextOffset
     return !hasNoGap && batch.lastOffset + 1n < highWatermark
@@ -123,7 +141,10 @@ export class ConsumerPosition {
     return batch.isValid() && batch.baseOffset === this.#nextOffset
   }
 
-  /** Of two batches that exclude each other the first is wrong if it leaves a gap that the second would fill. */
+  /**
+   * Whether the following batch shows that the offsets of `batch` are wrong. If the two conflict,
+   * the first is the wrong one if it leaves a gap that the second would fill.
+   */
   #isRefutedBy(batch: Batch, following: Batch): boolean {
     const { lastOffset } = batch
     const isV2 = batch.magic >= MAGIC_VALUE_V2 && following.magic >= MAGIC_VALUE_V2

@@ -1,3 +1,7 @@
+/**
+ * The types of the TLS settings and SASL logins with which kafkats connects to a broker or
+ * controller.
+ */
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { KafkatsError } from '../base/errors.ts'
 import { trustOptions } from '../base/platform/trust.ts'
@@ -8,7 +12,7 @@ export interface PasswordLogin {
   readonly mechanism: (typeof PASSWORD_MECHANISMS)[number]
   readonly user: string
   readonly password: string
-  /** User and password are the id and the HMAC of a delegation token, for SCRAM. */
+  /** Whether `user` and `password` are the id and the HMAC of a delegation token, for SCRAM. */
   readonly isDelegationToken?: boolean | undefined
 }
 
@@ -16,23 +20,26 @@ export interface TokenLogin {
   readonly mechanism: 'OAUTHBEARER'
   /** Returns an access token that is valid now. */
   readonly token: () => Promise<string>
-  /** Sent with the token, such as the `logicalCluster` of a hosted service. */
+  /**
+   * The SASL extensions that are sent with the token, such as the `logicalCluster` of a hosted
+   * service.
+   */
   readonly extensions: ReadonlyMap<string, string>
 }
 
 /** The login to Amazon MSK. */
 export interface IamLogin {
   readonly mechanism: 'AWS_MSK_IAM' | 'OAUTHBEARER'
-  /** Signs for one login to a broker. */
+  /** Creates the signed message or token for one login to a broker. */
   readonly sign: (host: string) => Promise<Proof>
   /** Returns the error for the message of a rejected login, if it knows the cause. */
   readonly rejection: (message: string) => KafkatsError | undefined
 }
 
-/** A token or a signed message. */
+/** A token or a signed message that proves the client's identity in a login. */
 export interface Proof {
   readonly text: string
-  /** What no output may show of it. */
+  /** The parts of `text` that must never appear in output. */
   readonly secrets: readonly string[]
 }
 
@@ -46,7 +53,7 @@ export interface ClientCertificate {
 
 /** How a broker connects and logs in to another node. */
 export interface Credentials {
-  /** PEM of the authorities to trust; given, connections use TLS. */
+  /** The certificate authorities to trust, in PEM. If they are given, connections use TLS. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: PasswordLogin | undefined
 }
@@ -56,19 +63,28 @@ export interface ClientCredentials extends Pick<Credentials, 'tlsCa'> {
   /** `client.id`, by which a cluster applies quotas. */
   readonly clientId?: string | undefined
   readonly certificate?: ClientCertificate | undefined
-  /** The rest of a keystore with several keys. They are tried if a node rejects {@link certificate}. */
+  /**
+   * The other certificates of a keystore with several keys. They are tried if a node rejects
+   * {@link certificate}.
+   */
   readonly otherCertificates?: readonly ClientCertificate[] | undefined
-  /** False takes any certificate. */
+  /** Whether the node's certificate is verified, which is the default. */
   readonly checksCertificate?: boolean | undefined
-  /** False takes a trusted certificate for any host. */
+  /** Whether the node's certificate must match its host name, which is the default. */
   readonly checksHostName?: boolean | undefined
   readonly sasl?: ClientLogin | undefined
 }
 
-/** The authorities of a system take 50 ms to parse. The key is the certificate if there is one, and otherwise the authorities. */
+/**
+ * The cached TLS contexts, because a system's certificate authorities take 50 ms to parse. The key
+ * is the client certificate if there is one, and otherwise the authorities.
+ */
 const CONTEXTS = new WeakMap<object, SecureContext>()
 
-/** Parsed at the first call. */
+/**
+ * Returns the TLS context for the authorities and the client certificate, which are parsed only at
+ * the first call.
+ */
 export function secureContextOf(ca: Buffer, certificate?: ClientCertificate): SecureContext {
   let context = CONTEXTS.get(certificate ?? ca)
   if (context === undefined) {

@@ -1,3 +1,7 @@
+/**
+ * Lists the Kafka APIs that the client uses. An exchange pairs the request and response messages of
+ * an API with the range of versions that the caller can use.
+ */
 import type { Message } from '../protocol/message.ts'
 import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
@@ -33,13 +37,16 @@ import { SASL_HANDSHAKE_REQUEST } from '../protocol/messages/sasl-handshake-requ
 import { SASL_HANDSHAKE_RESPONSE } from '../protocol/messages/sasl-handshake-response.ts'
 import { refusal } from './refusal.ts'
 
-/** A request and what answers it. */
+/** A request of type `Q`, its response of type `A`, and the versions in which they may be sent. */
 export interface Exchange<Q, A> {
   readonly request: Message<Q>
   readonly response: Message<A>
-  /** Not below it: earlier versions lack something that the caller needs. */
+  /** The lowest usable version, if earlier versions lack something that the caller needs. */
   readonly firstVersion?: number
-  /** Not above it: later versions name topics by their ids. */
+  /**
+   * The highest usable version. Later ones may differ in ways that callers do not handle, such as
+   * naming topics by id.
+   */
   readonly lastVersion: number
 }
 
@@ -81,7 +88,10 @@ export const API_VERSIONS_QUERY = {
   clusterId: null,
   nodeId: -1,
 }
-/** After version 0 the messages of a login would follow without requests around them. Kafka 1.0 has version 1. */
+/**
+ * SaslHandshake needs version 1 (Kafka 1.0), because after version 0 the SASL messages would be
+ * sent without SaslAuthenticate requests around them.
+ */
 export const SASL_HANDSHAKE = {
   request: SASL_HANDSHAKE_REQUEST,
   response: SASL_HANDSHAKE_RESPONSE,
@@ -110,13 +120,14 @@ export const PRODUCE = {
 export const LIST_OFFSETS = {
   request: LIST_OFFSETS_REQUEST,
   response: LIST_OFFSETS_RESPONSE,
-  // The last one with no timeout, which a broker of our own machine does not need.
+  // Version 9 is the last without a timeout field, which a broker on the same machine does not
+  // need.
   lastVersion: 9,
 } as const
 export const METADATA = {
   request: METADATA_REQUEST,
   response: METADATA_RESPONSE,
-  // Before it, to ask for a topic was to create it. Kafka 0.11 has it.
+  // Before version 4 (Kafka 0.11), a request could not forbid the automatic creation of its topics.
   firstVersion: 4,
   lastVersion: 12,
 } as const
@@ -160,7 +171,7 @@ export const OFFSET_COMMIT = {
   response: OFFSET_COMMIT_RESPONSE,
   lastVersion: 9,
 } as const
-/** Of several groups at once. */
+/** OffsetFetch in the versions that take several groups at once. */
 export const OFFSET_FETCH = {
   request: OFFSET_FETCH_REQUEST,
   response: OFFSET_FETCH_RESPONSE,

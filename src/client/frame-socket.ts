@@ -7,7 +7,10 @@ import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { HostPort } from '../base/text/host-port.ts'
 import { type ClientCredentials, secureContextOf } from './credentials.ts'
 
-/** Kafka takes requests of 100 MiB by default, and so no larger batches. */
+/**
+ * The default limit for the size of a response. Kafka accepts requests of up to 100 MiB by default,
+ * and so stores no larger batches.
+ */
 const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 /** A response has a correlation id at least. */
 const MIN_RESPONSE_BYTES = 4
@@ -17,7 +20,7 @@ const KEEP_ALIVE_MS = 60_000
 /** Node runs a timer with a longer delay at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** What is waited for: the connection first, and then a response for each request. */
+/** A pending wait: first for the connection, and then for the response to each request. */
 interface Pending {
   readonly timeoutMs: number
   readonly maxBytes: number
@@ -34,14 +37,20 @@ const READ_BYTES = 256 * 1024
  */
 let arrived: Buffer | undefined
 
-/** A connection with or without TLS that returns the frame of a response for the frame of each request, in their order. */
+/**
+ * A TCP or TLS connection that sends Kafka's size-prefixed frames, and matches the response frames
+ * to the requests in order.
+ */
 export class FrameSocket {
   /** Resolves when requests can be sent. Like a request, it rejects with the error that has ended the connection. */
   readonly connected: Promise<unknown>
   readonly #socket: Socket
   readonly #pending: Pending[] = []
   readonly #size = zeroedBuffer(FRAME_SIZE_BYTES)
-  /** Where arriving bytes go: {@link #size}, or the frame that it has announced. */
+  /**
+   * The buffer that arriving bytes are copied into: {@link #size}, or the frame whose size has been
+   * read.
+   */
   #target = this.#size
   #filledBytes = 0
   #timer: NodeJS.Timeout | undefined
@@ -65,7 +74,8 @@ export class FrameSocket {
         : connectTls({
             ...address,
             secureContext: secureContextOf(tlsCa, certificate),
-            // An ingress tells the brokers behind it apart by this name (SNI). RFC 6066 allows no IP address there.
+            // An ingress tells the brokers behind it apart by this name (SNI). RFC 6066 allows no
+            // IP address there.
             ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
             ...(!checksCertificate && { rejectUnauthorized: false }),
             ...(!checksHostName && { checkServerIdentity: () => undefined }),
@@ -85,7 +95,9 @@ export class FrameSocket {
   }
 
   /**
-   * @param timeoutMs counts from when the responses before this one have arrived, because a node handles one request at a time
+   * Sends the frame of a request, and waits for that of its response.
+   * @param timeoutMs counts from when the responses before this one have arrived, because a node
+   * handles one request at a time
    * @returns the bytes that follow the size of the response
    */
   exchange(
@@ -100,7 +112,10 @@ export class FrameSocket {
     return this.#expect(timeoutMs, maxBytes)
   }
 
-  /** The node has said that it reads nothing of this connection for so long, which is therefore no silence (KIP-219). */
+  /**
+   * Records that the node has muted this connection for `ms` because of a quota (KIP-219). The
+   * response timeout is extended by that time.
+   */
   throttle(ms: number): void {
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, performance.now() + ms)
     clearTimeout(this.#timer)
@@ -113,12 +128,15 @@ export class FrameSocket {
       await sleep(this.throttledMs, { signal: this.#closing.signal }).catch(() => undefined)
   }
 
-  /** How long the node will still read nothing. */
+  /** The remaining time for which the node has muted this connection. */
   get throttledMs(): number {
     return this.isClosed ? 0 : Math.max(0, Math.ceil(this.#throttledUntilMs - performance.now()))
   }
 
-  /** Ends the connection at once. What waits, and every later request, fails with the first reason. */
+  /**
+   * Closes the connection at once. All pending and later requests fail with the reason of the first
+   * close.
+   */
   close(reason = new Error('the connection is closed')): void {
     this.#failure ??= reason
     clearTimeout(this.#timer)
@@ -169,7 +187,7 @@ export class FrameSocket {
   }
 }
 
-/** The other side has ended the connection in order. */
+/** The node has closed the connection normally, without a reset. */
 export class ClosedByNodeError extends Error {
   constructor() {
     super('it closed the connection')

@@ -1,3 +1,7 @@
+/**
+ * Finds the coordinator of a consumer group in a running cluster, and commits offsets for the
+ * group.
+ */
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import type { BrokerRefusedError } from '../base/errors.ts'
@@ -6,6 +10,7 @@ import { FIND_COORDINATOR, OFFSET_COMMIT } from './exchanges.ts'
 import { nameOf, type Place } from './place.ts'
 import { refusal } from './refusal.ts'
 
+/** The key type of a group in a FindCoordinator request. */
 const GROUP_KEY = 0
 
 export interface OffsetToCommit extends Place {
@@ -24,8 +29,9 @@ export async function findCoordinator(cluster: Cluster, key: string): Promise<nu
 }
 
 /**
- * Commits offsets as an admin client does, which creates a missing group. They have no leader epoch, because a consumer would take
- * the epoch of another log for a truncation.
+ * Commits offsets as an admin client does, which creates a missing group. The offsets are committed
+ * without a leader epoch, because a consumer would mistake the epoch of another log for a
+ * truncation.
  *
  * Throws BrokerRefusedError, also for a group that has members.
  *
@@ -81,7 +87,7 @@ export function commitGroupOffsets(
   })
 }
 
-/** The error for a group whose offsets only its members can commit. */
+/** Returns the error for a group that has members, whose offsets only those members can commit. */
 export function hasMembers(groupId: string): BrokerRefusedError {
   return refusal(
     'NON_EMPTY_GROUP',

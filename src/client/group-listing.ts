@@ -9,19 +9,28 @@ import { clusterError, noBrokers, refusal } from './refusal.ts'
 
 export interface ListedGroup {
   readonly groupId: string
-  /** Empty before Kafka 3.8. */
+  /** The group's type, such as `classic` or `consumer`. It is empty before Kafka 3.8. */
   readonly groupType: string
   readonly coordinator: number
 }
 
 export interface GroupListing {
-  /** By their ids. A broker leaves out the groups that the user may not describe, and does not say so. */
+  /**
+   * The listed groups, keyed by id. A broker silently leaves out the groups that the user may not
+   * describe.
+   */
   readonly groups: ReadonlyMap<string, ListedGroup>
   /** The errors of the brokers that did not list their groups. */
   readonly failures: readonly KafkatsError[]
-  /** The result of {@link offlineCoordinators}. */
+  /**
+   * An error if partitions of `__consumer_offsets` have no leader, so that their groups are
+   * missing. Otherwise empty.
+   */
   readonly offline: readonly KafkatsError[]
-  /** False if the cluster has no offsets topic. It then hides no group, and asking for a coordinator would create that topic. */
+  /**
+   * Whether groups may exist that were not listed. It is false if the cluster has no offsets topic,
+   * which a FindCoordinator request would then create.
+   */
   readonly mayHaveOthers: boolean
 }
 
@@ -56,7 +65,10 @@ export async function listGroups(cluster: Cluster): Promise<GroupListing> {
   }
 }
 
-/** An error if there may be groups that no broker lists. */
+/**
+ * Returns one error if partitions of `__consumer_offsets` have no leader, because no broker lists
+ * their groups. Otherwise returns none.
+ */
 export function offlineCoordinators(topics: readonly MetadataResponseTopic[]): KafkatsError[] {
   const { partitions = [] } = topics.find(({ name }) => name === OFFSETS_TOPIC) ?? {}
   const offline = partitions.filter(({ leaderId }) => leaderId < 0)

@@ -14,31 +14,38 @@ export interface GroupCommit {
   readonly topic: string
   readonly partition: number
   readonly offset: bigint
-  /** −1 if unknown. */
+  /** The leader epoch that was committed with the offset, or −1 if it is unknown. */
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
 export interface GroupCommits {
   readonly commits: readonly GroupCommit[]
-  /** By their ids, why the offsets of groups that exist, or may exist, could not be read. */
+  /**
+   * The groups that exist, or may exist, but whose offsets could not be read: the error for each
+   * group id.
+   */
   readonly unknown: ReadonlyMap<string, KafkatsError>
-  /** Why there may be further groups, of which not even the ids are known. */
+  /**
+   * The errors from listing the groups. If there are any, further groups may exist whose ids are
+   * not known.
+   */
   readonly listingFailures: readonly KafkatsError[]
 }
 
 export interface GroupCommitsOptions {
   /** The ids of groups that existed before. They are asked for even if no broker lists them, because ACLs may hide them. */
   readonly expected?: readonly string[] | undefined
-  /** Is called after each retriable failure. False ends the retries. */
+  /** A callback that runs after each retriable failure, and returns false to end the retries. */
   readonly mayRepeat?: (() => boolean) | undefined
 }
 
-/** Of one request. */
+/** The maximum number of groups in one OffsetFetch request. */
 const MAX_GROUPS = 200
 
 /**
- * The committed offsets of all groups that the user may see. What still fails after the retries is part of the result.
+ * Reads the committed offsets of all groups that the user may see. Errors that remain after the
+ * retries are part of the result.
  * @throws BrokerUnreachableError, BrokerRefusedError if no broker describes the cluster
  */
 export function readGroupCommits(

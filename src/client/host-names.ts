@@ -2,19 +2,23 @@ import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { clearTimeout, performance, setTimeout, sleep } from '../base/platform/timers.ts'
 
-/** A lookup that fails after more time got no answer. */
+/**
+ * A lookup that takes longer than this to fail is assumed to have had no answer from a name server.
+ */
 const UNANSWERED_MS = 1000
 
 /**
- * Finds out whether a name resolves before it is connected to. Node looks two names up at a time and cancels none, so the retries of names
- * that get no answer would keep all others out. Those take turns here, and leave the second place free.
+ * Checks that a host name resolves before the client connects to it. Node runs only two DNS lookups
+ * at a time and cannot cancel them, so the retries of names that get no answer would block all
+ * others. This class runs the lookups of such names one after another, which leaves the second slot
+ * free.
  */
 export class HostNames {
   readonly #lookUp: (host: string) => Promise<unknown>
   readonly #now: () => number
   readonly #underWay = new Map<string, Promise<void>>()
   readonly #unanswered = new Set<string>()
-  /** Of the last unanswered name that waits for its turn. */
+  /** The tail of the queue of lookups for names that got no answer the last time. */
   #last: Promise<unknown> = Promise.resolve()
 
   /** @param now a clock in ms */
@@ -23,7 +27,10 @@ export class HostNames {
     this.#now = now
   }
 
-  /** Rejects with the system's error, after `timeoutMs`, or at the abort of `signal`. */
+  /**
+   * Resolves if `host` is an IP address or can be looked up. Rejects with the system's error, after
+   * `timeoutMs`, or when `signal` aborts.
+   */
   async check(host: string, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     if (isIP(host) !== 0) return
     signal?.throwIfAborted()
@@ -45,7 +52,8 @@ export class HostNames {
   #begin(host: string): Promise<void> {
     const waits = this.#unanswered.delete(host)
     const found = waits ? this.#last.then(() => this.#find(host)) : this.#find(host)
-    // Names that nobody waits for do not keep the process.
+    // The timer is unreferenced, so that queued lookups that nobody waits for do not keep the
+    // process alive.
     if (waits) this.#last = found.catch(() => sleep(0, { ref: false }))
     this.#underWay.set(host, found)
     return found

@@ -13,7 +13,7 @@ import {
 export interface HttpRequest {
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
-  /** With a body the request is a POST, and without one a GET. */
+  /** The body of a POST. A request without a body is a GET. */
   readonly body?: string | undefined
 }
 
@@ -24,18 +24,18 @@ export interface HttpOptions {
 }
 
 export interface HttpResponse<Q> {
-  /** The alternative that was answered. */
+  /** The request, among the alternatives, that this response answers. */
   readonly request: Q
   readonly status: number
   readonly statusText: string
   readonly body: string
-  /** The fields of the body; none unless that is a JSON object. */
+  /** The fields of the body if it is a JSON object, and otherwise empty. */
   readonly json: Readonly<Record<string, unknown>>
 }
 
 const RESPONSE_TIMEOUT_MS = 15_000
 const MAX_REDIRECTS = 5
-/** What OpenSSL makes of a response in plain HTTP. */
+/** The errors of OpenSSL when a server responds in plain HTTP. */
 const NO_TLS = /wrong version number|packet length too long/
 
 /**
@@ -82,14 +82,20 @@ export function basicAuthorization(user: string, password: string): string {
   return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
 }
 
-/** A wrong certificate or an unknown host stays as it is. */
+/**
+ * Whether the error is a network failure that a retry may overcome. A wrong certificate or an
+ * unknown host is not.
+ */
 function isOfNetwork(error: unknown): boolean {
   const code = errorCodeOf(error) ?? ''
   if (['ECONNRESET', 'ECONNREFUSED', 'ETIMEDOUT'].includes(code)) return true
   return isSystemError(error) && code !== 'ENOTFOUND' && code !== 'EPROTO'
 }
 
-/** Only a GET follows them, and its login goes to no other server. */
+/**
+ * Sends a request and, if it is a GET, follows redirects. The credentials are not sent to another
+ * origin.
+ */
 async function followRedirects(
   request: HttpRequest,
   routes: HttpRoutes,

@@ -8,7 +8,9 @@ import { openWithAny, passwordSpellings } from './password-spellings.ts'
 const DIGEST_BYTES = 20
 const KEY_PASSWORD = 'ssl.key.password'
 
-/** What a store holds, or why it cannot be opened. */
+/**
+ * The keys and certificates of a JKS store in PEM, or the reason why the store cannot be opened.
+ */
 export type JksContents =
   | { readonly pem: string }
   | { readonly problem: string; readonly needsConversion?: boolean }
@@ -53,7 +55,10 @@ function entriesOf(bytes: Buffer): Entry[] | undefined {
   }
 }
 
-/** A key that cannot be read is left out if there is another, because each may have its own password. */
+/**
+ * Decrypts the keys of a keystore, and returns them with their chains in PEM. A key that cannot be
+ * read is left out if there is another, because each may have its own password.
+ */
 function keysOf(entries: readonly Entry[], get: Setting, store: string): JksContents {
   const password = get(KEY_PASSWORD) ?? get(`${store}.password`)
   const spellings = passwordSpellings(password ?? '')

@@ -1,3 +1,7 @@
+/**
+ * Loads the trusted authorities and the client certificates that a client's properties file names,
+ * from JKS, PKCS#12 or PEM, and converts them to PEM for Node's TLS.
+ */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,7 +17,10 @@ import type { Setting } from './config-values.ts'
 import type { ClientCertificate } from './credentials.ts'
 import { openWithAny, passwordSpellings } from './password-spellings.ts'
 
-/** What a group of settings holds or names. */
+/**
+ * The PEM blocks that the settings with one prefix contain, or that the file which they name
+ * contains.
+ */
 interface Store {
   /** The prefix of the settings, such as `ssl.keystore`. */
   readonly name: string
@@ -21,7 +28,10 @@ interface Store {
 }
 
 interface StoreBlock extends PemBlock {
-  /** In PKCS#12, Java trusts only a key's own certificate and those that are marked as trusted. */
+  /**
+   * Whether Java would not trust this certificate. In PKCS#12, it trusts only a key's own
+   * certificate and those that are marked as trusted.
+   */
   readonly isUntrusted?: boolean
 }
 
@@ -33,7 +43,8 @@ const ASN1 = /^308[0-4]/
 const TRUSTED_KEY_USAGE = '2.16.840.1.113894.746875.1.1'
 
 /**
- * The authorities of the `ssl.truststore.` settings, or else of librdkafka's, as PEM; undefined without them.
+ * Returns the certificate authorities of the `ssl.truststore.` settings, or else of librdkafka's,
+ * as PEM. Returns undefined if there are no such settings.
  *
  * Kafka: common/security/ssl/DefaultSslEngineFactory.java
  * @throws InvalidConfigError
@@ -44,14 +55,17 @@ export async function authoritiesOf(
 ): Promise<Buffer | undefined> {
   const store =
     (await storeOf(get, 'ssl.truststore', ['certificates'])) ??
-    // With this word librdkafka looks for the authorities of the system.
+    // The location `probe` tells librdkafka to use the authorities of the system.
     (get(`${ofLibrdkafka}.location`) === 'probe'
       ? undefined
       : await storeOf(get, ofLibrdkafka, ['pem']))
   return store && trustedIn(store)
 }
 
-/** Every root is trusted. Another certificate that Java would not trust may only lead to a root. */
+/**
+ * Returns the certificates of a store to trust, in PEM. Every self-signed root is trusted. Any
+ * other certificate that Java would not trust serves only as an intermediate on the way to a root.
+ */
 function trustedIn(store: Store): Buffer {
   const all = certificatesIn(store)
   const isRoot = (each: X509Certificate): boolean =>
@@ -63,7 +77,8 @@ function trustedIn(store: Store): Buffer {
 }
 
 /**
- * Each usable key of the `ssl.keystore.` settings, or else of librdkafka's, with its certificate; none without those settings.
+ * Returns each usable key of the `ssl.keystore.` settings, or else of librdkafka's, with its
+ * certificate chain. The result is empty if there are no such settings.
  * @throws InvalidConfigError
  */
 export async function certificatesOf(get: Setting): Promise<ClientCertificate[]> {
@@ -98,7 +113,11 @@ function certificateOf(
   }
 }
 
-/** @param inline the settings that hold PEM themselves */
+/**
+ * Loads the store whose settings have the prefix `name`. Returns undefined if it is not configured.
+ * @param inline the suffixes of the settings whose values are PEM text, which are used if there is
+ * no `location`
+ */
 async function storeOf(
   get: Setting,
   name: string,
@@ -156,14 +175,20 @@ function conversionHint(location: string): string {
   return `convert it with "keytool -importkeystore -srckeystore ${from} -destkeystore ${to} -deststoretype PKCS12", and name the new file there; Kafka's tools read that too`
 }
 
-/** OpenSSL finds the authorities of a directory by the links that `openssl rehash` makes, and trusts no other file there. */
+/**
+ * Reads a directory of certificate authorities. OpenSSL finds them by the links that `openssl
+ * rehash` makes, and trusts no other file there.
+ */
 function blocksOfDirectory(dir: string): PemBlock[] {
   return readdirSync(dir)
     .filter((name) => /^[0-9a-f]{8}\.\d+$/.test(name) && existsSync(join(dir, name)))
     .flatMap((name) => pemBlocks(readSmallFile(join(dir, name)).toString('latin1')))
 }
 
-/** Node's own reader refuses a store without a key, as every truststore is, and the ciphers of Java 8. */
+/**
+ * Reads a PKCS#12 store with node-forge. Node's own reader refuses a store without a key, as every
+ * truststore is, and the ciphers of Java 8.
+ */
 async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<StoreBlock[]> {
   const forge = (await import('node-forge')).default
   const { asn1, pki } = forge
@@ -201,8 +226,9 @@ async function blocksOfPkcs12(bytes: Buffer, password: string): Promise<StoreBlo
 }
 
 /**
- * The MAC and the old ciphers take the letters of a password (RFC 7292), and PBES2 takes its bytes (RFC 8018). The library has one
- * argument for both, so its PBES2 gets the bytes in another way.
+ * Parses and decrypts a PKCS#12 store. The MAC and the old ciphers take the characters of a
+ * password (RFC 7292), and PBES2 takes its bytes (RFC 8018). node-forge has one argument for both,
+ * so its PBES2 function is patched during the call to get the bytes.
  */
 function readPkcs12(
   { asn1, pkcs12, pki }: typeof Forge,
@@ -231,7 +257,10 @@ function certificatesIn({ name, blocks }: Store): X509Certificate[] {
   }
 }
 
-/** A key that cannot be read is left out if there is another, because each may have its own password. */
+/**
+ * Parses the private keys of a store. A key that cannot be read is left out if there is another,
+ * because each may have its own password.
+ */
 function keysIn({ name, blocks }: Store, passphrase: string | undefined): KeyObject[] {
   const texts = blocks.filter(({ label }) => label.endsWith('PRIVATE KEY')).map(({ text }) => text)
   if (texts.length === 0) throw new InvalidConfigError(`${name} holds no private key`)

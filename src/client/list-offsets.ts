@@ -9,18 +9,27 @@ import { LIST_OFFSETS } from './exchanges.ts'
 import { nameOf, type Place } from './place.ts'
 import { refusal, unlessRefused } from './refusal.ts'
 
-/** Names in ListOffsets for the end and the start of a log. */
+/**
+ * The special timestamps with which a ListOffsets request asks for the end and the start of a log.
+ */
 export const LATEST = -1n
 export const EARLIEST = -2n
 
-/** What ListOffsets is asked for. */
+/** The offset that a ListOffsets request asks for. */
 export interface OffsetTarget {
-  /** A time, or one of Kafka's names for a place in the log. */
+  /** A time in ms, or a special timestamp of Kafka such as {@link LATEST}. */
   readonly timestamp: bigint
+  /** Whether the request has the isolation level `read_committed`. */
   readonly isCommitted?: boolean
-  /** Also beyond the high watermark, as for Kafka's debugging tools. */
+  /**
+   * Whether the offset may lie beyond the high watermark. The request then has the replica id of
+   * Kafka's debugging consumer.
+   */
   readonly isUnreplicated?: boolean
-  /** A broker that does not know the target gives no offset for it, and no error. */
+  /**
+   * Whether the result is offset -1, instead of an error, if the broker does not support this
+   * target.
+   */
   readonly isOptional?: boolean
 }
 
@@ -33,21 +42,26 @@ export const HIGH_WATERMARK: OffsetTarget = { timestamp: LATEST }
 export const LOG_END: OffsetTarget = { timestamp: LATEST, isUnreplicated: true }
 
 export interface ListedOffset {
-  /** Each is -1 if there is none. */
+  /** The offset that was found. Each of the three fields is -1 if the broker returned none. */
   readonly offset: bigint
   readonly timestamp: bigint
   readonly leaderEpoch: number
 }
 
-/** The offsets of one partition. */
+/** Returns one partition's result for each of the requested targets. */
 export type ListedOffsets = (target: OffsetTarget) => ListedOffset
 
+/**
+ * The replica ids that mark a request as that of an ordinary consumer, and of a debugging consumer.
+ */
 const CONSUMER = -1
 const DEBUGGING = -2
 
 /**
- * Asks the leaders of partitions for offsets by {@link askLeaders}, with one request to each leader for each target in turn.
- * @returns by {@link nameOf}, the offsets of each partition or why it has none
+ * Asks the leaders of partitions for offsets through {@link askLeaders}, with one request to each
+ * leader for each target in turn.
+ * @returns the offsets or the error of each partition, keyed by {@link partitionNameOf}, such as
+ * `orders-0`
  */
 export function listOffsets(
   cluster: Cluster,
@@ -106,7 +120,10 @@ async function listAt(
   }
 }
 
-/** ListOffsets from the version on that knows a target. An older broker would take the largest timestamp (-3) or the local start (-4) for a time. */
+/**
+ * Returns the ListOffsets versions that support a timestamp. An older broker would mistake the
+ * special values for the largest timestamp (-3) or the local log start (-4) for a time.
+ */
 function listOffsetsFor(
   timestamp: bigint,
 ): typeof LIST_OFFSETS & { readonly firstVersion: number } {

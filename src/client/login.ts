@@ -1,3 +1,4 @@
+/** The client's side of SASL: PLAIN, SCRAM, OAUTHBEARER and the IAM login of Amazon MSK. */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { SerialQueue } from '../base/concurrency/serial-queue.ts'
@@ -6,7 +7,7 @@ import type { ClientLogin, PasswordLogin, Proof, TokenLogin } from './credential
 import { type Exchange, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './exchanges.ts'
 import { refusal } from './refusal.ts'
 
-/** A connection while it logs in. */
+/** The operations of a connection that a login needs. */
 export interface LoginChannel {
   readonly address: string
   readonly host: string
@@ -14,25 +15,37 @@ export interface LoginChannel {
   readonly send: <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A>
 }
 
-/** Sends one message of a mechanism, and returns that of the node. An error shows none of the secrets. */
+/**
+ * Sends one SASL message, and returns the node's reply. The secrets are masked in the message of an
+ * error.
+ */
 type Step = (message: string, secrets?: Proof['secrets']) => Promise<string>
 
 /** Kafka's clients refuse fewer iterations of SCRAM. */
 const MIN_ITERATIONS = 4096
-/** Kafka stores no more. Logins with up to so many never wait for longer ones. */
+/**
+ * The most iterations that Kafka stores for a SCRAM credential. Logins with more use a separate
+ * queue, so that they never delay ordinary ones.
+ */
 const USUAL_ITERATIONS = 16_384
 const MAX_ITERATIONS = 1_000_000
 const NONCE_BYTES = 18
-/** A message does not have so many characters in a row of a secret by chance. */
+/**
+ * The length from which a substring of a secret is masked in an error. A match this long does not
+ * happen by chance.
+ */
 const SECRET_PART_LENGTH = 12
-/** One hash at a time leaves threads to the disk. */
+/**
+ * The queues for PBKDF2. Each computes one hash at a time, which leaves threads of Node's pool free
+ * for disk I/O.
+ */
 const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
 
 /**
- * Logs in with SASL, for the first time or again.
+ * Logs in with SASL, for the first time or to reauthenticate.
  *
  * Kafka: common/security/authenticator/SaslClientAuthenticator.java
- * @returns how long the login lasts; 0 if it does not end
+ * @returns the lifetime of the session in ms; 0 if it does not expire
  * @throws BrokerRefusedError, BrokerUnreachableError if another attempt may succeed
  */
 export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<number> {
@@ -62,7 +75,10 @@ export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<
   return lifetimeMs
 }
 
-/** A node may repeat what it was sent, whole or in part. */
+/**
+ * Masks a secret in a node's error message, which may repeat what the node was sent, whole or in
+ * part.
+ */
 function withoutSecret(text: string, secret: string): string {
   const length = Math.min(secret.length, SECRET_PART_LENGTH)
   const shown = text.split('')
@@ -87,7 +103,7 @@ async function agreeOn({ address, send }: LoginChannel, mechanism: string): Prom
   })
 }
 
-/** RFC 7628 */
+/** Performs the OAUTHBEARER exchange of RFC 7628. */
 async function withToken(
   step: Step,
   { text, secrets }: Proof,
@@ -99,7 +115,9 @@ async function withToken(
   if (challenge !== '') await step('\x01', secrets)
 }
 
-/** RFC 5802. Like Kafka, it does not normalize names and passwords. */
+/**
+ * Performs the SCRAM exchange of RFC 5802. Like Kafka, it does not normalize names and passwords.
+ */
 async function withScram(step: Step, login: PasswordLogin, channel: LoginChannel): Promise<void> {
   const [hash, keyBytes] = login.mechanism === 'SCRAM-SHA-256' ? ['sha256', 32] : ['sha512', 64]
   const hmac = (key: Buffer, text: string): Buffer => createHmac(hash, key).update(text).digest()

@@ -21,7 +21,10 @@ export interface ObserverOptions extends ClientCredentials {
   /** How long {@link MetadataObserver.open} waits for a controller that leads; 5 seconds by default. */
   readonly giveUpMs?: number | undefined
   readonly open?: OpenConnection | undefined
-  /** Does the steps that replay an answer or a snapshot; without a pause by default. */
+  /**
+   * Runs the steps that apply a fetch response or a snapshot to the metadata. By default they run
+   * without yielding to the event loop.
+   */
   readonly replay?: ((steps: Steps<void>) => void | Promise<void>) | undefined
 }
 
@@ -31,17 +34,22 @@ const FETCH_SNAPSHOT = {
   lastVersion: 1,
 } as const
 
+/** The endpoint type of controllers in a DescribeCluster request. */
 const CONTROLLERS = 2
-/** Not a replica: the leader does not list it among the observers. */
+/**
+ * The replica id of a client that is no replica. The leader does not list it among the observers.
+ */
 const NO_REPLICA = -1
 const MAX_BYTES = 8 * 1024 * 1024
 const SNAPSHOT_PART_BYTES = 1024 * 1024
 const MAX_WAIT_MS = 500
-/** Between two questions that nobody could answer. */
+/** The pause after a failed fetch, before the next controller is tried. */
 const RETRY_MS = 50
 const GIVE_UP_MS = 5000
 
-/** What controllers answer during an election, or if another one leads. */
+/**
+ * The transient errors that controllers return during an election, or if another controller leads.
+ */
 const PASSING: readonly ErrorName[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
@@ -63,7 +71,10 @@ export class MetadataObserver {
   readonly #log = new ObservedLog()
   #first: AnsweredClusterId | undefined
   #connection: NodeConnection | undefined
-  /** Of {@link ObserverOptions.controllers}, the next one to ask without a known leader. */
+  /**
+   * The counter that picks, round robin, which of {@link ObserverOptions.controllers} to ask while
+   * no leader is known.
+   */
   #next = 0
   #leader: { readonly id: number; readonly address: Address | undefined } | undefined
   #leaderEpoch = 0
@@ -76,7 +87,7 @@ export class MetadataObserver {
   }
 
   /**
-   * Connects, and reads everything that is committed. Close what it returns.
+   * Connects, and reads everything that is committed. The caller must close the result.
    * @throws BrokerUnreachableError, BrokerRefusedError if no controller leads
    */
   static async open(options: ObserverOptions): Promise<MetadataObserver> {
@@ -114,7 +125,7 @@ export class MetadataObserver {
     return this.#leader?.id ?? -1
   }
 
-  /** Undefined during an election. */
+  /** The address of the controller that leads, undefined during an election. */
   get leaderAddress(): Address | undefined {
     return this.#leader?.address
   }
@@ -129,16 +140,17 @@ export class MetadataObserver {
   }
 
   /**
-   * Asks the leader for news once, which takes up to half a second if there are none. Looks for the leader if there is a new
-   * one, or none.
-   * @throws KafkatsError for what asking again does not change
+   * Fetches from the leader once, which takes up to half a second if there are no new records.
+   * Looks for the leader if it has changed or is unknown.
+   * @throws KafkatsError for an error that a retry would not overcome
    */
   async advance(): Promise<void> {
     try {
       const node = await this.#node()
       await this.#take(node, await node.send(FETCH_BY_ID, this.#question()))
     } catch (error) {
-      // One that refuses this node would never name the next leader.
+      // A controller that refuses this node would never name the next leader, so the next fetch
+      // goes to another.
       if (error instanceof BrokerRefusedError) await this.#turnAway(error)
       if (!(error instanceof BrokerUnreachableError)) throw error
       await this.#turnAway(error)
@@ -146,7 +158,8 @@ export class MetadataObserver {
   }
 
   /**
-   * The leader lists the broker as an observer from now on. With the id of a controller it would count what is read here as that
+   * Makes later fetches carry a broker's id, so that the leader lists the broker as an observer.
+   * The id must not be a controller's, or the leader would count these fetches as progress of that
    * controller's copy of the log.
    */
   observeAs(brokerId: number): void {
@@ -158,7 +171,10 @@ export class MetadataObserver {
     this.#connection = undefined
   }
 
-  /** The leader if it is known, otherwise one that may know it. */
+  /**
+   * Returns a connection to the leader if it is known, and otherwise to the next controller, which
+   * may know it.
+   */
   async #node(): Promise<NodeConnection> {
     if (this.#connection !== undefined) return this.#connection
     const { controllers, open = openConnection } = this.#options
@@ -180,7 +196,7 @@ export class MetadataObserver {
       logStartOffset: -1n,
       partitionMaxBytes: 0,
       replicaDirectoryId: ZERO_UUID,
-      // The leader answers at once if it is past that.
+      // The leader answers at once if its high watermark is above this one.
       highWatermark: committed.offset,
     }
     return {
@@ -248,7 +264,10 @@ export class MetadataObserver {
     this.#failure = undefined
   }
 
-  /** @returns whether the node named a leader that was not known */
+  /**
+   * Updates the leader and its epoch from a response.
+   * @returns whether the response named a leader that was not known
+   */
   #learnLeader(
     { leaderId = -1, leaderEpoch = -1 }: NonNullable<PartitionData['currentLeader']> = {},
     endpoints: NonNullable<FetchResponse['nodeEndpoints']>,
@@ -262,7 +281,11 @@ export class MetadataObserver {
     return leaderId >= 0
   }
 
-  /** After an error that will pass: to the leader if it is known now, otherwise to the next controller. */
+  /**
+   * Handles the error code of a partition. After a transient error, the next fetch goes to the
+   * leader if the response named a new one, and otherwise to the next controller. Any other error
+   * is thrown.
+   */
   async #passOn(node: NodeConnection, errorCode: number, isNews: boolean): Promise<void> {
     const name = errorName(errorCode)
     if (!PASSING.includes(name)) ensureNone(errorCode, node)
@@ -320,7 +343,10 @@ export class MetadataObserver {
     await this.#replay(this.#restart(parts, end))
   }
 
-  /** Empties `parts`, a step for each: together they may have hundreds of MB. */
+  /**
+   * Joins the parts of a snapshot, and replaces the log with it. Each part is copied and released
+   * in a step of its own, because together they may have hundreds of MB.
+   */
   *#restart(parts: Buffer[], end: LogEnd): Steps<void> {
     const snapshot = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0))
     let at = snapshot.length
@@ -333,7 +359,7 @@ export class MetadataObserver {
   }
 }
 
-/** @throws BrokerRefusedError */
+/** Throws BrokerRefusedError unless the error code is NONE. */
 function ensureNone(errorCode: number, { address }: NodeConnection): void {
   if (errorCode === ERROR_CODES.NONE) return
   throw refusal(errorName(errorCode), `${address} does not give out the cluster's metadata`)

@@ -23,7 +23,10 @@ import { unreachable } from './unreachable.ts'
 /** Where a node listens. */
 export type Address = HostPort
 
-/** Returns what to wait for if other work is to have a turn. */
+/**
+ * Returns a promise to await if other work should get a turn of the event loop, and otherwise
+ * undefined.
+ */
 export type Pause = () => Promise<void> | undefined
 
 /**
@@ -35,12 +38,18 @@ export type NodeCheck = (
 ) => Promise<void>
 
 const CLIENT_ID = 'kafkats'
-/** Controllers answer within half a second; a part of a snapshot may take longer. */
+/**
+ * The default timeout of a response. Controllers answer within half a second, but a part of a
+ * snapshot may take longer.
+ */
 const TIMEOUT_MS = 5000
 const MAX_CONNECT_MS = 10_000
-/** So many of the requests that wait behind a failed one are rejected in one turn of the event loop. */
+/**
+ * The number of queued requests that are rejected in one turn of the event loop after the
+ * connection has failed.
+ */
 const FAILURES_PER_TURN = 100
-/** Kafka's responses to a login have about 200 bytes. */
+/** The size limit for a response during a login. Kafka's have about 200 bytes. */
 const MAX_LOGIN_RESPONSE_BYTES = 2048
 /** The part of its lifetime after which a login is renewed, as in Kafka's clients. */
 const RENEW_AFTER = 0.85
@@ -53,14 +62,20 @@ export class NodeConnection {
   readonly address: string
   /** How many requests may be on their way at once. */
   maxInFlight = 1
-  /** Is called when a response says that a quota holds back the next requests for so long. */
+  /**
+   * A callback for each response that reports a throttle time, for which a quota delays the next
+   * requests.
+   */
   onThrottle: ((ms: number) => void) | undefined
   readonly #at: Address
   readonly #credentials: ClientCredentials
   readonly #timeoutMs: number
   readonly #check: NodeCheck | undefined
   readonly #queue = new SerialQueue()
-  /** Each resolves when its request has a response or has failed. */
+  /**
+   * One promise for each request in flight, which resolves when the request has a response or has
+   * failed.
+   */
   readonly #inFlight = new Set<Promise<void>>()
   #socket: FrameSocket
   #isClosedByCaller = false
@@ -143,9 +158,12 @@ export class NodeConnection {
   }
 
   /**
-   * Errors inside the response are the caller's. After any other one the connection is closed, and the requests that wait fail with it.
-   * @param pause called before each piece of the response is decoded
-   * @throws BrokerUnreachableError, BrokerRefusedError if the node is too old for the request or rejects a renewed login
+   * Sends a request, and returns its response. The caller must check the error codes inside the
+   * response. If the exchange itself fails, the connection is closed, and the queued requests fail
+   * too.
+   * @param pause called before each part of the response is decoded
+   * @throws BrokerUnreachableError, BrokerRefusedError if the node is too old for the request or
+   * rejects a renewed login
    */
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
@@ -167,7 +185,10 @@ export class NodeConnection {
     return Promise.resolve()
   }
 
-  /** Waits until another request may be sent. Kafka closes a connection whose login has ended, or that sends a request inside a login. */
+  /**
+   * Waits until another request may be sent, and renews the login if that is due. Kafka closes a
+   * connection whose session has expired, or that sends another request during a login.
+   */
   async #makeRoom(): Promise<void> {
     while (this.#inFlight.size >= this.maxInFlight) await Promise.race(this.#inFlight)
     if (this.#socket.throttledMs > 0) await this.#socket.unthrottled()
@@ -180,8 +201,9 @@ export class NodeConnection {
   }
 
   /**
-   * New credentials of AWS can have another session name, and so another principal, which a broker takes only on a new connection.
-   * Nothing is in flight, so the requests that wait can go there.
+   * Reauthenticates, and reconnects if an IAM login is refused. New credentials of AWS can have
+   * another session name, and so another principal, which a broker accepts only on a new
+   * connection. No request is in flight, so the queued requests can use the new socket.
    */
   async #renewLogin(): Promise<void> {
     try {
@@ -219,7 +241,10 @@ export class NodeConnection {
     }
   }
 
-  /** Kafka: clients/NetworkClient.java, maybeThrottle */
+  /**
+   * Applies the throttle time of a response to the connection. Kafka: clients/NetworkClient.java,
+   * maybeThrottle
+   */
   #obeyingQuota<A>(response: A): A {
     const { throttleTimeMs = 0 } = response as { readonly throttleTimeMs?: number }
     if (throttleTimeMs > 0) {
@@ -249,7 +274,10 @@ export class NodeConnection {
     )
   }
 
-  /** A Kafka before 2.4 does not know our version of the request, and says so in version 0, which every one knows. */
+  /**
+   * Asks the node which API versions it serves. A Kafka before 2.4 rejects our version of
+   * ApiVersions, so the request is then repeated in version 0, which every broker knows.
+   */
   async #servedVersions(version: number = API_VERSIONS.lastVersion): Promise<ServedVersions> {
     const frame = await this.#frameFor(API_VERSIONS, version, API_VERSIONS_QUERY)
     const isTooNew =

@@ -15,7 +15,7 @@ const ENDPOINT = 'sasl.oauthbearer.token.endpoint.url'
 /** Kafka's defaults of `sasl.login.retry.backoff.max.ms` and `sasl.login.refresh.window.factor`. */
 const RETRY_TIMEOUT_MS = 10_000
 const RENEW_AFTER = 0.8
-/** How long a token is used whose endpoint does not say when it expires. */
+/** The lifetime that is assumed for a token if the endpoint does not return one. */
 const DEFAULT_LIFETIME_S = 60
 
 /**
@@ -37,7 +37,8 @@ export async function tokenLoginOf(get: Setting, options: ConfigValues): Promise
   }
   const url = endpointOf(endpoint)
   if (url.protocol === 'file:') return { ...login, token: tokenIn(fileURLToPath(url)) }
-  // Strimzi and librdkafka have the same name behind their prefixes.
+  // Looks for a setting under the names of Kafka, Strimzi and librdkafka. The last two have the
+  // same `name` after different prefixes.
   const find = (setting: string, option: string, name: string): string | undefined =>
     get(`sasl.oauthbearer.${setting}`) ??
     options.exact(option) ??
@@ -99,7 +100,10 @@ function extensionsOf(get: Setting, options: ConfigValues): Map<string, string> 
   ])
 }
 
-/** The file is read for each login, because another program renews the token in it. */
+/**
+ * Returns a function that reads the token from a file. The file is read for each login, because
+ * another program renews the token in it.
+ */
 function tokenIn(file: string): () => Promise<string> {
   return () => Promise.resolve(readTextFile(file).trim())
 }
@@ -117,7 +121,10 @@ interface Token {
   readonly lifetimeMs: number
 }
 
-/** All connections share a token until most of its lifetime is over. */
+/**
+ * Caches the token of `request`, so that all connections share it until most of its lifetime is
+ * over.
+ */
 function cached(request: () => Promise<Token>): () => Promise<string> {
   let current: Promise<string> | undefined
   let renewAtMs = Infinity
@@ -156,7 +163,7 @@ async function requestToken(
     return { value, lifetimeMs: 1000 * (Number(seconds) || DEFAULT_LIFETIME_S) }
   }
   const reasons = [error, description].filter((each) => typeof each === 'string')
-  // An endpoint may repeat what it was sent.
+  // The secret is masked, because an endpoint may repeat what it was sent.
   const reason = (reasons.join(': ') || statusText).replaceAll(secret, '***')
   const message = `${endpoint} issued no token: ${status} ${reason}`
   if (status >= 500) throw new BrokerUnreachableError(message, { hint })

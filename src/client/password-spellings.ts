@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer'
 
 /**
- * The texts that a password of a store may stand for, of which the store shows the right one. A file of Java is read as
- * ISO 8859-1, although most editors write UTF-8, and OpenSSL before 1.1 took each byte of UTF-8 for a letter.
+ * Returns the strings to try as the password of a keystore or truststore, because the encoding of a
+ * password outside ASCII is ambiguous. A properties file of Java is read as ISO 8859-1, although
+ * most editors write UTF-8, and OpenSSL before 1.1 took each byte of UTF-8 for a character.
  */
 export function passwordSpellings(password: string): string[] {
   const bytes = Buffer.from(password, 'latin1')
@@ -11,7 +12,10 @@ export function passwordSpellings(password: string): string[] {
   return other === password ? [password] : [password, other]
 }
 
-/** The result of the first password with which `open` does not throw. Otherwise it throws the error of the first one. */
+/**
+ * Calls `open` with each password until one does not throw, and returns that result. If all fail,
+ * throws the error of the first.
+ */
 export function openWithAny<Password, T>(
   passwords: readonly Password[],
   open: (password: Password) => T,

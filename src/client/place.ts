@@ -1,4 +1,4 @@
-/** A partition of a cluster. */
+/** The topic and number that identify a partition of a cluster, like Kafka's TopicPartition. */
 export interface Place {
   readonly topic: string
   readonly partition: number

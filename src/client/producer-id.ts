@@ -9,7 +9,11 @@ export interface Producer {
   readonly producerEpoch: number
 }
 
-/** Undefined without idempotence, and if the cluster refuses for good, as a Kafka before 2.8 does to a user without IDEMPOTENT_WRITE. */
+/**
+ * Gets a new producer id from the cluster. Returns undefined if idempotence is off, or if the
+ * cluster refuses with an error that is not retriable, as a Kafka before 2.8 does to a user without
+ * IDEMPOTENT_WRITE.
+ */
 export async function newProducer(cluster: Cluster): Promise<Producer | undefined> {
   if (!cluster.settings.isIdempotent) return undefined
   const attempt = async (): Promise<Producer> => {

@@ -69,7 +69,10 @@ function tryToOpen(
   return NodeConnection.open(address, credentials, PROBE_MS).catch(none)
 }
 
-/** A listener with SASL responds to a mechanism that it does not have with those that it has. */
+/**
+ * Returns a mismatch if the node expects a SASL login. Such a listener responds to an unknown
+ * mechanism with the mechanisms that it has.
+ */
 async function loginExpected(node: NodeConnection): Promise<Mismatch | undefined> {
   const response = await node.send(SASL_HANDSHAKE, { mechanism: '' }).catch(none)
   if (response?.errorCode !== ERROR_CODES.UNSUPPORTED_SASL_MECHANISM) return undefined
@@ -79,7 +82,10 @@ async function loginExpected(node: NodeConnection): Promise<Mismatch | undefined
   ]
 }
 
-/** Makes a TLS handshake and sends nothing after it, so it does not matter whose certificate the node has. */
+/**
+ * Probes whether the node uses TLS, and whether it asks for a client certificate. Nothing is sent
+ * after the handshake, so the node's certificate need not be verified.
+ */
 function tlsAt({ host, port }: Address): Promise<'none' | 'spoken' | 'asks for a certificate'> {
   return new Promise((resolve) => {
     const name = isIP(host) === 0 && { servername: host }

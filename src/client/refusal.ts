@@ -1,3 +1,7 @@
+/**
+ * Builds and classifies the errors of the client. A refusal is a BrokerRefusedError: a broker has
+ * answered, but with an error code.
+ */
 import { isErrorName } from '../base/error-codes.ts'
 import {
   BrokerRefusedError,
@@ -11,12 +15,15 @@ const NEEDED_ACLS: Readonly<Record<string, string>> = {
   GROUP_AUTHORIZATION_FAILED: 'the user to DESCRIBE the group',
 }
 
-/** A broker has rejected a login for a reason that passes. */
+/** A broker has rejected a login for a temporary reason, so the login can be retried. */
 export class LoginDeferredError extends BrokerUnreachableError {
   override readonly name = 'BrokerUnreachableError'
 }
 
-/** A topic is missing or has another id, and the client does not wait for it. See `ClusterOptions.outlivesTopics`. */
+/**
+ * A topic is missing or has another id, and the client does not wait for it. See
+ * `ClusterClientOptions.outlivesTopics`.
+ */
 export class TopicGoneError extends BrokerRefusedError {
   override readonly name = 'BrokerRefusedError'
 
@@ -26,9 +33,11 @@ export class TopicGoneError extends BrokerRefusedError {
 }
 
 /**
- * What a broker answered, as an error.
+ * Returns the error for a broker's error code. A failed authorization gets a hint that names the
+ * missing ACL.
  *
- * @param name of Kafka's constant; one that Kafka does not have is part of the message
+ * @param name the name of Kafka's error; an unknown name is appended to the message, and reported
+ * as UNKNOWN_SERVER_ERROR
  */
 export function refusal(
   name: string,
@@ -51,7 +60,10 @@ export function refusal(
       })
 }
 
-/** Undefined if the cluster refuses a request, for whatever reason. The caller must treat the result as unknown, not as empty. */
+/**
+ * Returns the result of a request, or undefined if the cluster refuses it for any reason. The
+ * caller must treat undefined as unknown, not as empty.
+ */
 export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
   return request.catch((error: unknown) => {
     if (error instanceof BrokerRefusedError) return undefined
@@ -59,18 +71,24 @@ export function unlessRefused<T>(request: Promise<T>): Promise<T | undefined> {
   })
 }
 
-/** Whether a broker has refused a request or not responded. Such an error says nothing against the copy. */
+/**
+ * Whether a broker has refused a request or not responded, as opposed to an error in local files or
+ * data.
+ */
 export function isOfCluster(error: unknown): error is KafkatsError {
   return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
 }
 
-/** Returns a caught error that {@link isOfCluster}, and throws any other. */
+/** Returns a caught error if it is one of {@link isClusterError}, and throws any other. */
 export function clusterError(error: unknown): KafkatsError {
   if (isOfCluster(error)) return error
   throw error
 }
 
-/** Before version 13, a response to Metadata has no error code of its own. A broker that fails, or is starting, names no brokers. */
+/**
+ * Returns the error for a Metadata response without brokers. Before version 13 that response has no
+ * error code of its own, and a broker that is failing or starting names no brokers instead.
+ */
 export function noBrokers(bootstrap: string): BrokerRefusedError {
   return refusal('LEADER_NOT_AVAILABLE', `${bootstrap} does not describe its cluster`)
 }
