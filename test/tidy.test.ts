@@ -44,7 +44,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. The parts of an
- * inner list may import each other.
+ * inner list may import each other. A file that is listed by its path has its own place.
  */
 const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> = {
   base: [
@@ -61,7 +61,8 @@ const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> 
   formats: ['decode', 'export', 'input', 'encode'],
   operations: [
     ...['verify', 'dump', 'diff', 'repair', 'summary', 'append', 'stream', 'groups', 'copy'],
-    ...['report', 'bench', 'assign', 'library', 'record-log', 'cluster', 'index.ts'],
+    ...['report', 'bench', 'assign', 'library', 'record-log', 'cluster'],
+    ...['append/run.ts', 'import', 'read', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],
 }
@@ -175,8 +176,10 @@ const partOf = (file: string): string => file.split('/').slice(0, 2).join('/')
 
 /** The place of a file in the order of its layer, or -1 if it comes before all listed parts. */
 function rankOf(file: string): number {
-  const part = file.split('/')[1] ?? ''
-  return ORDERS[layerOf(file)]?.findIndex((parts) => [parts].flat().includes(part)) ?? -1
+  const [layer = '', ...path] = file.split('/')
+  const rankOfPart = (part = ''): number =>
+    ORDERS[layer]?.findIndex((parts) => [parts].flat().includes(part)) ?? -1
+  return Math.max(rankOfPart(path[0]), rankOfPart(path.join('/')))
 }
 
 /** Import cycles, each as a path from a file back to itself. */

@@ -2,26 +2,20 @@ import { Flags } from '@oclif/core'
 import { RecordsCommand } from '../cli/base/records-command.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
 import { encodingFlags, threadsFlag } from '../cli/flags/common.ts'
-import { decoderFlag, internalChoiceOf } from '../cli/flags/decoder.ts'
+import { decoderFlag } from '../cli/flags/decoder.ts'
 import { decoderFlags, decodingOptionsOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, recordArgs } from '../cli/flags/filter.ts'
 import { rangeFlags } from '../cli/flags/range.ts'
-import { transactionNotes } from '../cli/kcat-notes.ts'
-import { yieldToEventLoop } from '../cli/progress.ts'
-import { isStdoutPiped } from '../cli/read-progress.ts'
-import { RecordPrinter } from '../cli/record-printer.ts'
-import { InvalidArgumentError } from '../base/errors.ts'
-import { countRecords } from '../sources/read/count.ts'
-import { withDecoder } from '../sources/read/decoder-choice.ts'
-import { mergedSource } from '../sources/read/merge.ts'
-import type { PartitionName } from '../sources/read/record-pass.ts'
-import type { RecordSource } from '../sources/read/record-source.ts'
-import { watchedSource } from '../sources/read/watched-source.ts'
-import { partitionFormat, type PrintJob, RECORD_FORMATS } from '../render/record-format.ts'
 import { replicaFlags, severalTopicFlags } from '../cli/flags/topic.ts'
+import { transactionNotes } from '../cli/kcat-notes.ts'
+import { printJobOf, printRecords, readProgressOf } from '../cli/read-output.ts'
+import { InvalidArgumentError } from '../base/errors.ts'
+import { type ReadOutput, runRead } from '../operations/read/run.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
-import { decoderNotes } from '../sources/read/internal-hint.ts'
+import { RECORD_FORMATS } from '../render/record-format.ts'
 import type { Omission } from '../sources/omission.ts'
+import { withDecoder } from '../sources/read/decoder-choice.ts'
+import { watchedSource } from '../sources/read/watched-source.ts'
 
 export default class Read extends RecordsCommand {
   static override summary = 'Print the records of a partition.'
@@ -103,101 +97,52 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Read)
     this.codecPool = openCodecPool(flags.threads)
-    const named = await this.openTopics(argv, flags, {
+    const source = await this.openTopics(argv, flags, {
       skipsDamage: flags['skip-damaged'] === true,
-      // A search by time needs the manifests of all earlier segments anyway.
+      // A search by time needs the manifests of all earlier segments in a bucket anyway.
       readsLittle:
         (flags['max-records'] ?? flags.last) !== undefined && flags.timestamp === undefined,
     })
-    if (flags.follow && named.mounts !== undefined) {
+    if (flags.follow && source.mounts !== undefined) {
       throw new InvalidArgumentError(
         '--follow does not see what is added to a bucket or an archive, nor to a stream or a renamed file',
         { hint: 'read that without --follow, and then follow the directory of the broker' },
       )
     }
-    const request = await this.requestOf(named, { argv, flags })
-    const { target } = request
-    const { encodings, selection } = request.options
-    const format = flags.format ?? (flags.template === undefined ? 'text' : 'template')
-    if (target !== undefined && format === 'batches') {
-      throw new InvalidArgumentError('--format batches shows files, which a cluster does not')
-    }
-    const isFiltered =
-      flags['latest-per-key'] ||
-      (selection.filter ?? flags.timestamp ?? flags['until-timestamp']) !== undefined
-    const decoder = internalChoiceOf(flags.decoder)
-    const job: PrintJob = {
-      kind: 'print',
-      format,
-      template: flags.template,
-      encodings,
-      decoder,
-      isFiltered,
-      isLabelled: format !== 'text' && named.isList,
-    }
-    // An invalid template is refused before anything is opened.
-    partitionFormat(job, { name: '', topic: '', partition: 0 })
+    const request = await this.requestOf(source, { argv, flags })
+    const job = printJobOf(flags, request)
     const options = {
       ...request.options,
-      // A number cannot show which records are undecided.
-      selection: { ...selection, showsUndecided: !flags.count },
-      onOmission: (omission: Omission): void => {
-        if (omission.error !== undefined) this.stoppingError(omission.error)
-        this.omissions.onOmission(omission)
-      },
+      // A count cannot show which records belong to a transaction whose outcome is unknown.
+      selection: { ...request.options.selection, showsUndecided: !flags.count },
+      onOmission: (omission: Omission) => this.#onOmission(omission),
     }
-    // On a terminal, records that keep coming show progress themselves, and a line without its end would be drawn over.
-    const hasRoom = process.stdout.isTTY
-      ? isFiltered && /(\\n|\n)$/.test(flags.template ?? '\n')
-      : !isStdoutPiped()
-    const progress = {
-      text: flags.count ? 'Counting' : 'Reading',
-      isHidden: flags.follow || !(flags.count || hasRoom),
-    }
+
     const noteBatch = transactionNotes(this.otherTools)
     const records = await this.openRecords(
       { ...request, options },
       {
         decoders: decodingOptionsOf(flags),
-        progress,
-        printedWith: (topic) => withDecoder(encodings, decoder, topic).decoder,
+        progress: readProgressOf(flags, job),
+        printedWith: (topic) => withDecoder(job.encodings, job.decoder, topic).decoder,
         watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
       },
     )
-    try {
-      if (flags.decoder === 'auto' && !flags.count)
-        for (const text of decoderNotes(records.sources)) this.note(text)
-      const { sources, changes } = records
-      // The layout must not depend on how many topics an expression finds.
-      const isSeveral = named.topics?.isSeveral === true && named.isList
-      const isOne = sources.length <= 1 && !isSeveral
-      const order = flags.merge ?? (flags.follow ? 'time' : undefined)
-      const isMerged = !isOne && order !== undefined
-      const mayGrow = flags.follow && changes !== undefined && named.isList
-      const added = (): readonly RecordSource[] => changes?.added() ?? []
-      const inOrder =
-        isMerged || mayGrow ? [mergedSource(sources, order ?? 'time', added)] : sources
-      if (flags.count) {
-        this.print(`${await countRecords(inOrder, { ...options, yieldToEventLoop })}\n`)
-      } else if (isMerged && format === 'batches') {
-        throw new InvalidArgumentError('--format batches shows one partition after the other')
-      } else {
-        const headings = !isOne && !isMerged && format === 'text'
-        const isLabelled = ({ name }: PartitionName): boolean =>
-          format === 'text' ? isMerged || (mayGrow && name !== sources[0]?.name) : job.isLabelled
-        const printer = new RecordPrinter({
-          ...options,
-          content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
-          headings,
-          job,
-          wait: changes && ((ms) => changes.wait(ms)),
-          formatOf: (source) => partitionFormat({ ...job, isLabelled: isLabelled(source) }, source),
-        })
-        await printer.print(inOrder)
-      }
-      await records.noteFindings()
-    } finally {
-      await records.close()
+    const output: ReadOutput = flags.count
+      ? { onCount: (count) => this.print(`${count}\n`) }
+      : { print: (partitions) => printRecords(partitions, job, options) }
+    const order = {
+      isList: source.isList,
+      hasSeveralTopics: source.topics?.isSeveral === true,
+      merge: flags.merge,
     }
+    const notesDecoders = flags.decoder === 'auto' && !flags.count
+    await runRead(records, { ...options, ...order, notesDecoders }, output)
+  }
+
+  /** Reports a part that the answer lacks, with the hint of `--skip-damaged` if it is damaged. */
+  #onOmission(omission: Omission): void {
+    if (omission.error !== undefined) this.stoppingError(omission.error)
+    this.omissions.onOmission(omission)
   }
 }

@@ -1,0 +1,50 @@
+import type { ClusterOptions } from '../../client/cluster.ts'
+import type { FindDeclaredType } from '../../formats/decode/declared-types.ts'
+import type { TypedDecoding } from '../../formats/decode/decoding.ts'
+import type { Source } from '../../sources/locate/source.ts'
+import { RecordSearch, type SearchOptions } from '../../sources/read/record-search.ts'
+import type { OpenedRecords } from '../../sources/read/record-source.ts'
+import type { TopicsChoice } from '../cluster/chosen-partitions.ts'
+
+/** Where records are read: in the files of a source, or in the topics of a running cluster. */
+export interface RecordsPlace {
+  readonly source: Source
+  /** If this is set, the records come from the cluster and not from `source`. */
+  readonly target: (ClusterOptions & TopicsChoice) | undefined
+}
+
+export interface OpenOptions extends SearchOptions {
+  readonly decoding: TypedDecoding
+  /** The options of the worker threads and of the first checks, which only files have. */
+  readonly files: Parameters<RecordSearch['openFiles']>[1]
+  /** Whether the reader can use a part of the answer, as one that prints records can. */
+  readonly deliversPart: boolean
+}
+
+/** The selected records of each partition. The caller closes them. */
+export interface SelectedRecords extends OpenedRecords {
+  /** Looks up the type that a schema declares for keys or values, for typed columns. */
+  readonly findDeclaredType: FindDeclaredType
+  /** Prints the notes that are due after the last record, such as those about a filter. */
+  readonly noteFindings: () => Promise<void>
+}
+
+/** Opens the records that `read` and `export` select. No record is read before the caller asks. */
+export async function openRecords(
+  { source, target }: RecordsPlace,
+  { files, deliversPart, ...options }: OpenOptions,
+): Promise<SelectedRecords> {
+  const search = new RecordSearch(options)
+  let records: OpenedRecords
+  if (target === undefined) records = await search.openFiles(source, files, deliversPart)
+  else {
+    // The client is loaded here, so that a read of files starts without it.
+    const { openTopics } = await import('../cluster/topic-sources.ts')
+    records = await search.open(await openTopics(target, options.selection.follow))
+  }
+  return {
+    ...records,
+    findDeclaredType: options.decoding.declaredTypes(search.stored),
+    noteFindings: () => search.noteFindings(),
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * The work of the `read` command, once operations/read/open.ts has opened the selected records. It
+ * puts the partitions in order, and counts their records or hands them to a printer. The code that
+ * reads, decodes and filters one partition is in sources/read.
+ */
+import { yieldToEventLoop } from '../../sources/operation.ts'
+import { countRecords } from '../../sources/read/count.ts'
+import { decoderNotes } from '../../sources/read/internal-hint.ts'
+import { mergedSource } from '../../sources/read/merge.ts'
+import type { RecordSource } from '../../sources/read/record-source.ts'
+import type { SelectedRecords } from './open.ts'
+
+export interface ReadOptions extends Omit<Parameters<typeof countRecords>[1], 'yieldToEventLoop'> {
+  /** Whether the user has named a log directory or several paths, and not just one partition. */
+  readonly isList: boolean
+  /** Whether `--topic` has several names or an expression. */
+  readonly hasSeveralTopics: boolean
+  /** The order of `--merge`. Without it, partitions are merged only if they are followed. */
+  readonly merge: Parameters<typeof mergedSource>[1] | undefined
+  /** Whether a note should name the internal topics whose records are decoded without being asked. */
+  readonly notesDecoders: boolean
+}
+
+/** The receiver of the answer, which is either the records or their number. */
+export type ReadOutput =
+  | { readonly print: (partitions: OrderedPartitions) => Promise<void> }
+  | { readonly onCount: (count: number) => void }
+
+/** The partitions in the order in which their records are printed. */
+export interface OrderedPartitions {
+  /** A merge counts as one source, whose batches each name their own partition. */
+  readonly sources: readonly RecordSource[]
+  /** `one` partition, several `in-turn`, or several `merged` into one order. */
+  readonly layout: 'one' | 'in-turn' | 'merged'
+  /** Whether a partition is one that has appeared after the read began. */
+  readonly isAdded: (name: string) => boolean
+  /** Waits until more records may have arrived, if the source can tell. */
+  readonly wait: ((ms: number) => Promise<void>) | undefined
+}
+
+/** Prints or counts the records, and closes them. */
+export async function runRead(
+  records: SelectedRecords,
+  options: ReadOptions,
+  output: ReadOutput,
+): Promise<void> {
+  try {
+    if (options.notesDecoders)
+      for (const text of decoderNotes(records.sources)) options.onNote(text)
+    const partitions = inOrder(records, options)
+    if ('print' in output) await output.print(partitions)
+    else output.onCount(await countRecords(partitions.sources, { ...options, yieldToEventLoop }))
+    await records.noteFindings()
+  } finally {
+    await records.close()
+  }
+}
+
+function inOrder(
+  { sources, changes }: SelectedRecords,
+  { isList, hasSeveralTopics, merge, selection }: ReadOptions,
+): OrderedPartitions {
+  const follows = selection.follow === true
+  // The layout must not depend on how many topics an expression finds.
+  const isOne = sources.length <= 1 && !(hasSeveralTopics && isList)
+  const isMerged = !isOne && (merge !== undefined || follows)
+  // A single partition is merged too, if others can appear while it is followed.
+  const mayGrow = follows && changes !== undefined && isList
+  const added = (): readonly RecordSource[] => changes?.added() ?? []
+  return {
+    sources: isMerged || mayGrow ? [mergedSource(sources, merge ?? 'time', added)] : sources,
+    layout: isOne ? 'one' : isMerged ? 'merged' : 'in-turn',
+    isAdded: (name) => mayGrow && name !== sources[0]?.name,
+    wait: changes && ((ms) => changes.wait(ms)),
+  }
+}
