@@ -3,6 +3,7 @@
  * lines, as JSON or as one value each.
  */
 import { InvalidArgumentError } from '../base/errors.ts'
+import type { AppendInput } from '../operations/append/run.ts'
 import { valueRecords, wholeRecords } from '../operations/append/values.ts'
 import { decodeText } from '../formats/encoding.ts'
 import { lineRecords, textRecords, unitOf } from '../formats/input/formats.ts'
@@ -49,7 +50,7 @@ export async function openAppendInput(
   flags: AppendFlags,
   tools: OtherTools,
   options: ReadingOptions,
-): Promise<{ readonly groups: RecordGroups; readonly files?: InputFiles }> {
+): Promise<AppendInput> {
   const { encodings } = options
   const marker = flags['null-marker']
   if (flags.value !== undefined) {

@@ -1,41 +1,12 @@
-import { dirname } from 'node:path'
 import { Args } from '@oclif/core'
-import { openAppendInput } from '../cli/append-input.ts'
+import { appendRequestOf } from '../cli/append-request.ts'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
-import {
-  appendFlags,
-  appendOptionsOf,
-  appendTargetOf,
-  batchFlags,
-  checkAppendFlags,
-  headersOf,
-  refuseFolderFlags,
-  topicOptionsOf,
-  writeFlags,
-} from '../cli/flags/append.ts'
+import { appendFlags, batchFlags, writeFlags } from '../cli/flags/append.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
-import { encodingsOf, nowOf, threadsFlag } from '../cli/flags/common.ts'
-import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
-import { noteOtherHash } from '../cli/kcat-notes.ts'
-import { withProgress } from '../cli/progress.ts'
-import { InvalidArgumentError, InvalidInputError } from '../base/errors.ts'
-import { batchFeed } from '../operations/append/batch-feed.ts'
-import { recordFeed } from '../operations/append/feed.ts'
-import { refuseOwnInput } from '../operations/append/own-input.ts'
-import type { FeedPreview } from '../operations/append/sink.ts'
-import { limitOf } from '../operations/append/throughput.ts'
-import { Inputs } from '../sources/locate/inputs.ts'
-import { PartitionChooser } from '../operations/append/partition-chooser.ts'
-import { partitionerOf } from '../operations/append/partitioner.ts'
-import { decodeText } from '../formats/encoding.ts'
-import { HeldPipes } from '../formats/input/held-pipes.ts'
-import { allowsLargeRows } from '../formats/input/limits.ts'
-import { InvalidLineError } from '../formats/input/record.ts'
+import { threadsFlag } from '../cli/flags/common.ts'
+import { schemaFlags } from '../cli/flags/schema.ts'
+import { runAppend } from '../operations/append/run.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
-import { appendToFolder } from '../operations/append/folder.ts'
-
-/** A pipe may never end, so its exported rows are held back no longer than this. */
-const MAX_HELD_MS = 3000
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
@@ -129,132 +100,9 @@ arguments are files. Old records and --config are then treated as by "kafkats im
   override async run(): Promise<AppendResult> {
     const { argv, flags } = await this.parse(Append)
     this.codecPool = openCodecPool(flags.threads)
-    checkAppendFlags(flags)
-    const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: false })
-    const { paths } = target
-    const inputs = flags.value !== undefined ? [] : paths.length === 0 ? ['-'] : paths
-    if (target.kind === 'cluster') refuseFolderFlags(flags)
-    if (target.kind === 'root' && flags.input === 'batches') {
-      throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
-    }
-    if (target.kind !== 'cluster')
-      refuseOwnInput(target, new Inputs(inputs), 'append a copy of that file')
-    const named =
-      flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
-    const headers = headersOf(flags)
-    const folderOptions = appendOptionsOf(flags)
-    const encodings = encodingsOf(flags)
-    const key =
-      flags.key === undefined || flags.key === flags['null-marker']
-        ? undefined
-        : decodeText(flags.key, encodings.key, '--key')
-    const onNote = (text: string): void => this.note(text)
-    const hasLargeRows = allowsLargeRows(folderOptions.config)
-    const bySchema = await schemaEncodingOf(flags, target, onNote)
-    const isTyped = inputs.some((path) => this.announceTerminalInput(path))
-    const reading = { encodings, hasLargeRows, schemas: bySchema?.schemas, onNote }
-    // Only JSON names the partitions that its rows come from.
-    const hasOrigins = flags.input === 'ndjson'
-    const pipes = hasOrigins ? new HeldPipes({ maxWaitMs: MAX_HELD_MS }) : undefined
-    const { files, groups } = await openAppendInput(paths, flags, this.otherTools, {
-      ...reading,
-      open: pipes?.open,
-    })
-    const limit = limitOf(flags.throughput, this.interruption.signal)
-    // Under a limit, the bytes that have been read say little about what has been appended.
-    const isHidden = isTyped || limit !== undefined
-    const mayWait = files?.sizeInBytes === undefined || limit !== undefined
-    const options = { text: 'Appending', totalBytes: files?.sizeInBytes, isHidden }
-    const now = (): bigint => nowOf(flags.now)
-    const newTimestamps = flags['new-timestamps']
-    const readAgain =
-      (newTimestamps: boolean | undefined): FeedPreview =>
-      () =>
-        Promise.resolve(async (sink) => {
-          const quiet = { onNote: (): void => undefined, onProgress: (): void => undefined }
-          const again = await openAppendInput(paths, flags, this.otherTools, {
-            ...reading,
-            ...quiet,
-            open: pipes?.openAgain,
-          })
-          try {
-            const { signal } = this.interruption
-            const records = await recordFeed(again.groups, { now, newTimestamps, signal, ...quiet })
-            await records(sink)
-          } catch (error) {
-            // The append itself ends at that record, and keeps those before it.
-            if (!(error instanceof InvalidLineError || error instanceof InvalidInputError))
-              throw error
-          } finally {
-            again.files?.close()
-          }
-        })
-    const isOfFiles = files?.sizeInBytes !== undefined && !inputs.includes('-')
-    const preview = isOfFiles && flags.input === 'ndjson' ? readAgain(newTimestamps) : undefined
-    const chooser = new PartitionChooser({
-      named,
-      preferred: this.otherTools.has('-P') ? 'crc32' : undefined,
-      // The order of a key's values shows only in their own times.
-      preview: pipes && readAgain(false),
-      isPipe: !isOfFiles,
-      onPreferred: () => noteOtherHash(this.otherTools),
-      onNote,
-    })
-    const outcome = await withProgress(options, async (onProgress) => {
-      const given = await recordFeed(groups, {
-        headers,
-        key,
-        emptyAsNull: flags['empty-as-null'],
-        encoding: bySchema,
-        signal: this.interruption.signal,
-        now: () => flags.timestamp ?? nowOf(flags.now),
-        newTimestamps,
-        lingerMs: mayWait ? flags['linger-ms'] : undefined,
-        limit,
-        onProgress: () => onProgress(files?.doneBytes ?? 0),
-        onNote,
-      })
-      const isOnePartition = target.kind === 'folder' || flags.partition !== undefined
-      const lines = isOnePartition ? chooser.guardOnePartition(given) : given
-      if (target.kind === 'cluster') {
-        const { appendToTopic, copyToCluster } = await import('../operations/cluster/append.ts')
-        const topicOptions = topicOptionsOf(flags, target.cluster, chooser)
-        const feed = this.interruptible(lines)
-        // Only JSON has timestamps of its own.
-        if (flags.input !== 'ndjson' && (flags.config ?? flags.partitions) === undefined)
-          return appendToTopic(target.cluster, { ...topicOptions, onNote }, feed)
-        const destination = {
-          partitions: flags.partitions,
-          configs: folderOptions.config,
-          mayCompress: false,
-          preview,
-          keepsEarlier: true,
-          now,
-          onNote,
-        }
-        return copyToCluster(target.cluster, { ...topicOptions, ...destination }, feed)
-      }
-      const isRepeatable = isOfFiles || flags.value !== undefined
-      const writing = { ...folderOptions, isRepeatable, isLive: mayWait, rehearsal: preview }
-      if (target.kind === 'root' || flags.input !== 'batches' || files === undefined) {
-        return this.appendTo(target, flags, chooser, writing, lines)
-      }
-      this.noteRedpanda(dirname(target.dir))
-      const as = flags.as ?? 'leader'
-      const allowLowerEpoch = flags['allow-lower-epoch']
-      const batches = batchFeed(files, {
-        as,
-        allowLowerEpoch,
-        limit,
-        onProgress,
-        signal: this.interruption.hold(),
-      })
-      return appendToFolder(target.dir, { ...writing, onNote }, batches)
-    }).finally(() => {
-      limit?.close()
-      pipes?.close()
-      files?.close()
-    })
-    return this.report(outcome)
+    const { context } = this
+    const request = await appendRequestOf(argv.map(String), flags, this.otherTools, context.onNote)
+    const isTyped = request.paths.some((path) => this.announceTerminalInput(path))
+    return this.report(await runAppend({ ...request, isTyped }, context))
   }
 }

@@ -6,29 +6,18 @@ import {
   appendTargetOf,
   batchFlags,
   folderOptionsOf,
-  topicOptionsOf,
   writeFlags,
 } from '../cli/flags/append.ts'
 import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
 import { nowOf, threadsFlag } from '../cli/flags/common.ts'
 import { importFlags, importOptionsOf, newLogOf } from '../cli/flags/import.ts'
 import { schemaEncodingOf, schemaFlags } from '../cli/flags/schema.ts'
-import { withProgress } from '../cli/progress.ts'
 import { printText } from '../cli/terminal.ts'
-import { countRecords } from '../operations/append/dry-run.ts'
-import { exportedPartitionCount } from '../operations/append/default-partitions.ts'
-import { type FeedOptions, recordFeed } from '../operations/append/feed.ts'
-import { pacedFeed } from '../operations/append/paced-feed.ts'
-import { PartitionChooser } from '../operations/append/partition-chooser.ts'
-import { partitionerOf } from '../operations/append/partitioner.ts'
-import type { FeedPreview } from '../operations/append/sink.ts'
-import { limitOf } from '../operations/append/throughput.ts'
-import { type ImportInput, openImport } from '../formats/input/import.ts'
 import { allowsLargeRows } from '../formats/input/limits.ts'
-import { type PreviewRecord, withPreview } from '../formats/input/preview.ts'
-import { destinationOf } from '../sources/locate/destination.ts'
+import { partitionerOf } from '../operations/append/partitioner.ts'
+import { type ImportDryRun, type ImportRequest, runImport } from '../operations/import/run.ts'
 import { plural } from '../render/format.ts'
-import { type ImportDryRun, previewText } from '../render/import-text.ts'
+import { previewText } from '../render/import-text.ts'
 import { openCodecPool } from '../records/codec-threads.ts'
 
 export type ImportResult = AppendResult | ImportDryRun | { readonly error: ErrorJson }
@@ -115,104 +104,44 @@ batches are kept and reported. If the import of a file into a directory is kille
     this.codecPool = openCodecPool(flags.threads)
     const [dir, ...inputs] = argv.map(String)
     const isToDirectory = dir !== undefined && clusterTargetOf(flags) === undefined
-    const whole = isToDirectory ? this.beginAgain('import', dir, inputs, flags) : undefined
+    const journalKey = isToDirectory ? this.beginAgain('import', dir, inputs, flags) : undefined
     const target = appendTargetOf(argv.map(String), flags, { acceptsRoot: true })
-    const folderOptions = folderOptionsOf('import', flags)
-    const named =
+    const writing = folderOptionsOf('import', flags)
+    const partitioner =
       flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
-    const onNote = (text: string): void => this.note(text)
-    const { paths } = target
-    const bySchema = await schemaEncodingOf(flags, target, onNote)
-    const isTyped = this.announceTerminalInput(paths[0])
-    const reading = {
-      ...importOptionsOf(flags, target),
-      schemas: bySchema?.schemas,
-      hasLargeRows: allowsLargeRows(folderOptions.config),
+    const encoding = await schemaEncodingOf(flags, target, this.context.onNote)
+    const request: ImportRequest = {
+      target,
+      paths: target.paths,
+      isTyped: this.announceTerminalInput(target.paths[0]),
+      reading: {
+        ...importOptionsOf(flags, target),
+        schemas: encoding?.schemas,
+        hasLargeRows: allowsLargeRows(writing.config),
+      },
+      onOpened: (decisions) => this.#noteUnusedFormatFlags(decisions),
+      records: { encoding, now: () => nowOf(flags.now), newTimestamps: flags['new-timestamps'] },
+      throughput: flags.throughput,
+      partitioner,
+      mergesIntoOne: flags.merge && (target.kind === 'folder' || flags.partition !== undefined),
+      partitions: flags.partitions,
+      writing,
+      journalKey,
+      newDir: newLogOf(target),
+      followLinks: flags['follow-links'],
+      mayCompress: metadata.flags['compression']?.setFromDefault === true,
+      isDryRun: flags['dry-run'],
     }
-    const input = await openImport(paths, { ...reading, onNote })
-    const feeding = {
-      encoding: bySchema,
-      signal: this.interruption.signal,
-      now: () => nowOf(flags.now),
-      newTimestamps: flags['new-timestamps'],
-    }
-    const isFile = input.sizeInBytes !== undefined
-    const preview = isFile ? previewOf(input, feeding) : undefined
-    const chooser = new PartitionChooser({
-      named, // The order of a key's values shows only in their own times.
-      preview: previewOf(input, { ...feeding, newTimestamps: false }),
-      isPipe: !isFile,
-      onNote,
-    })
-    const { format, files } = input.decisions
-    if (files === 1)
-      this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
-    if (files === 1)
-      this.noteUnused([format === 'console' ? 'timestamp-unit' : 'tabs-in-values'], `on ${format}`)
-    const firstRecords: PreviewRecord[] = []
-    const groups = flags['dry-run'] ? withPreview(input.groups, firstRecords) : input.groups
-    const limit = flags['dry-run'] ? undefined : limitOf(flags.throughput, feeding.signal)
-    const options = { text: 'Importing', totalBytes: input.sizeInBytes, isHidden: isTyped }
-    const outcome = await withProgress(options, async (onProgress) => {
-      const isOnePartition = target.kind === 'folder' || flags.partition !== undefined
-      if (flags.merge && isOnePartition) await chooser.checkOnePartition()
-      const records = await recordFeed(groups, {
-        ...feeding,
-        onProgress: () => onProgress(input.doneBytes()),
-        onNote,
-      })
-      const feed = pacedFeed(records, limit, feeding.now)
-      if (target.kind !== 'cluster') {
-        const disk = flags['dry-run'] ? this.inMemory() : undefined
-        const log = input.isWithoutTopic ? newLogOf(target) : undefined
-        const followLinks = flags['follow-links']
-        const to =
-          log === undefined
-            ? target
-            : ({ kind: 'folder', dir: destinationOf(log, { followLinks }) } as const)
-        const file = preview && { preview, sizeInBytes: input.sizeInBytes ?? 0 }
-        const writing = {
-          ...disk,
-          file,
-          whole: isFile ? whole : undefined,
-          isLive: !isFile,
-          judgesSize: isFile,
-        }
-        const defaultPartitions = preview && (() => exportedPartitionCount(preview))
-        return this.appendTo(
-          to,
-          { ...flags, defaultPartitions },
-          chooser,
-          { ...folderOptions, ...writing },
-          feed,
-        )
-      }
-      if (flags['dry-run']) {
-        this.note('a dry run checks only the input; it does not ask the cluster')
-        return countRecords(feed)
-      }
-      const { copyToCluster } = await import('../operations/cluster/append.ts')
-      const topicOptions = {
-        ...topicOptionsOf(flags, target.cluster, chooser),
-        partitions: flags.partitions,
-        configs: folderOptions.config,
-        mayCompress: metadata.flags['compression']?.setFromDefault === true,
-        preview,
-        now: () => nowOf(flags.now),
-        onNote,
-      }
-      return copyToCluster(target.cluster, topicOptions, this.interruptible(feed))
-    }).finally(input.close)
-    const shown = firstRecords.map((it) =>
-      feeding.newTimestamps ? { ...it, timestamp: null } : it,
-    )
-    const found = { layout: input.decisions, firstRecords: shown }
-    if (typeof outcome === 'number')
-      return this.#reportDryRun({ dryRun: true, records: outcome, ...found })
-    if (!flags['dry-run']) return this.report(outcome)
-    if (outcome.failure !== undefined) return { error: this.reportFailure(outcome.failure) }
-    const records = [outcome.totals].flat().reduce((sum, totals) => sum + totals.records, 0)
-    return this.#reportDryRun({ dryRun: true, records, ...found })
+    const outcome = await runImport(request, this.context)
+    if ('dryRun' in outcome) return this.#reportDryRun(outcome)
+    return flags['dry-run'] ? { error: this.reportFailure(outcome.failure) } : this.report(outcome)
+  }
+
+  /** Names the flags that do nothing for the format of a single file. Several files can differ. */
+  #noteUnusedFormatFlags({ format, files }: ImportDryRun['layout']): void {
+    if (files !== 1) return
+    this.noteUnused([format === 'parquet' ? 'charset' : 'time-of-day'], `on ${format}`)
+    this.noteUnused([format === 'console' ? 'timestamp-unit' : 'tabs-in-values'], `on ${format}`)
   }
 
   #reportDryRun(result: ImportDryRun): ImportResult {
@@ -222,12 +151,4 @@ batches are kept and reported. If the import of a file into a directory is kille
     this.print(`${plural(result.records, 'record')} would be appended\n`)
     return result
   }
-}
-
-function previewOf(
-  input: ImportInput,
-  feeding: Omit<FeedOptions, 'onNote' | 'onProgress'>,
-): FeedPreview {
-  const nothing = (): undefined => undefined
-  return () => recordFeed(input.readAgain(), { ...feeding, onNote: nothing, onProgress: nothing })
 }

@@ -1,16 +1,9 @@
 import type { ImportDecisions } from '../formats/input/decisions.ts'
 import type { PreviewRecord } from '../formats/input/preview.ts'
+import type { ImportDryRun } from '../operations/import/run.ts'
 import { escapeLine } from '../base/text/escape.ts'
 import { formatTime } from './format.ts'
 import { renderTable } from './table.ts'
-
-/** What `import --dry-run` has found. */
-export interface ImportDryRun {
-  readonly dryRun: true
-  readonly records: number
-  readonly layout: ImportDecisions
-  readonly firstRecords: readonly PreviewRecord[]
-}
 
 const MAX_CELL_LENGTH = 200
 

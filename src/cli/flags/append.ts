@@ -6,6 +6,7 @@ import { Flags } from '@oclif/core'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { MAX_NEW_PARTITIONS } from '../../base/partition-limit.ts'
+import type { Destination } from '../../operations/append/destination.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
 import { parseHeader } from '../../formats/input/lines.ts'
 import {
@@ -15,10 +16,9 @@ import {
   refuseTopicInLog,
 } from '../../sources/locate/destination.ts'
 import { isFileOnDisk } from '../../sources/mount/store-paths.ts'
-import type { PartitionChooser } from '../../operations/append/partition-chooser.ts'
 import { PARTITIONERS } from '../../operations/append/partitioner.ts'
 import { parseCharset } from '../../base/text/charset.ts'
-import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
+import { clusterTargetOf, needOneTarget } from './cluster.ts'
 import {
   configFlag,
   encodingFlags,
@@ -372,16 +372,6 @@ export function checkAppendFlags(
   }
 }
 
-/**
- * The place where records go: a topic of a running cluster, one partition directory (`folder`), or
- * several partitions of a log directory (`root`).
- */
-export type Destination =
-  | { readonly kind: 'cluster'; readonly cluster: ClusterTarget }
-  | { readonly kind: 'folder'; readonly dir: string }
-  /** If `topic` is undefined, each record goes to the partition that it was exported from. */
-  | { readonly kind: 'root'; readonly root: string; readonly topic: string | undefined }
-
 /** The destination, and the paths of the input files. */
 export type AppendTarget = Destination & { readonly paths: readonly string[] }
 
@@ -417,22 +407,6 @@ export function appendTargetOf(
   if (topic !== undefined && !isPartitionName(path))
     throw new InvalidArgumentError(`"${topic}-${partition}" is not the name of a partition`)
   return { kind: 'folder', dir: destinationOf(path, { followLinks }), paths }
-}
-
-/** Returns the options with which records are partitioned and batched for a topic of a cluster. */
-export function topicOptionsOf(
-  flags: WriteFlags,
-  { partition }: ClusterTarget,
-  chooser: PartitionChooser,
-): {
-  readonly partition: number | undefined
-  readonly chooser: PartitionChooser
-  readonly batchBytes: number | undefined
-  readonly compressionType: WriteFlags['compression']
-  readonly acceptLoss: boolean
-} {
-  const { 'batch-size': batchBytes, compression: compressionType } = flags
-  return { partition, chooser, batchBytes, compressionType, acceptLoss: flags['accept-loss'] }
 }
 
 /** The flags that apply only to a directory, and are refused for a cluster. */

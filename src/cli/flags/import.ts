@@ -8,7 +8,8 @@ import type { PartitionChoice } from '../../formats/input/partitions.ts'
 import { TIME_UNITS } from '../../formats/input/timestamp.ts'
 import { freelyNamed } from '../../sources/locate/destination.ts'
 import { commaList } from '../../base/text/comma-list.ts'
-import { charsetFlag, type Destination } from './append.ts'
+import type { Destination } from '../../operations/append/destination.ts'
+import { charsetFlag } from './append.ts'
 import { encodingFlags, encodingsOf } from './common.ts'
 
 /** The flags that say how the `import` command reads its input. */

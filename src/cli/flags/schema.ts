@@ -3,7 +3,7 @@ import { basename, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import type { RecordEncoding } from '../../formats/encode/record-encoding.ts'
 import { topicOf } from '../../formats/input/partitions.ts'
-import type { Destination } from './append.ts'
+import type { Destination } from '../../operations/append/destination.ts'
 
 /**
  * The flags with which `append` and `import` encode keys and values by a schema of Avro, Protobuf
