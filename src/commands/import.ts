@@ -145,7 +145,7 @@ batches are kept and reported. If the import of a file into a directory is kille
   }
 
   #reportDryRun(result: ImportDryRun): ImportResult {
-    // Scripts read the count from stdout.
+    // The preview goes to stderr, because scripts read the count from stdout.
     if (!this.jsonEnabled() && result.firstRecords.length > 0)
       printText('stderr', previewText(result, this.width), this.color)
     this.print(`${plural(result.records, 'record')} would be appended\n`)
