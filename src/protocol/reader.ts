@@ -6,27 +6,46 @@ import { checkVersion, type MessageShape } from './message-shape.ts'
 
 const MAX_STRING_BYTES = 0x7fff
 const UUID_BYTES = 16
-/** Of one struct; Kafka's have less than ten, and newer ones may have more. */
+/**
+ * The maximum number of tagged fields in one struct. Kafka's structs have fewer than ten, and newer
+ * ones may have more.
+ */
 const MAX_TAGS = 100
-/** Of all strings of a message with bounds: more than the longest names of 25,000 topics take. */
+/**
+ * The maximum size of all strings of a message together, once {@link ProtocolReader.limitElements}
+ * applies. It is more than the longest names of 25,000 topics take.
+ */
 const MAX_TEXT_BYTES = 8 * 1024 * 1024
-/** V8 hashes a string above 16,383 characters by its length alone, so a map of many takes seconds. A key may be made of two. */
+/**
+ * The size above which a string counts against {@link MAX_LONG_STRINGS}. V8 hashes a string above
+ * 16,383 characters by its length alone, so a map of many such keys takes seconds, and a key may be
+ * made of two strings.
+ */
 const LONG_STRING_BYTES = 8000
 const MAX_LONG_STRINGS = 32
-/** Of {@link ProtocolReader.readSome}. */
+/** The number of array elements that {@link ProtocolReader.readSome} reads before it pauses. */
 const ELEMENTS_AT_ONCE = 1000
-/** So much text counts as another element. */
+/** The bytes of text that count as one more element towards a pause. */
 const ELEMENT_TEXT_BYTES = 256
-/** And so many tagged fields. */
+/** The number of tagged fields that count as one more element towards a pause. */
 const ELEMENT_TAGS = 4
-/** After a pause a shorter array is read again. */
+/**
+ * The length from which an array's decoded elements are kept across a pause. A shorter array is
+ * decoded again.
+ */
 const REMEMBERED_ELEMENTS = 16
-/** But not after so much text: short arrays in each other can hold megabytes. */
+/**
+ * Once a message has had this many bytes of text, short arrays are kept across a pause too, because
+ * nested short arrays can hold megabytes.
+ */
 const REREAD_TEXT_BYTES = 256 * 1024
-/** Thrown through the generated readers, which know nothing of pauses. */
+/**
+ * The exception that unwinds the generated readers at a pause, so that they need not know about
+ * pauses.
+ */
 const PAUSE = new Error('a pause in reading')
 
-/** A place in a message, and what its bounds allow from there on. */
+/** A position in a message, with what is left of the reader's limits at that position. */
 interface Progress {
   readonly index: number
   readonly elementsLeft: number
@@ -34,19 +53,21 @@ interface Progress {
   readonly longStringsLeft: number
 }
 
-/** The first elements of an array, and the place after them. */
+/** The elements of an array that have been decoded so far, and the position after them. */
 interface ReadElements {
   readonly elements: unknown[]
   readonly end: Progress
 }
 
-/** "No id": sixteen zero bytes in the text form of a uuid. */
+/** The text form of the all-zero UUID, which stands for "no id". */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
 
 /** An empty `bytes` field. */
 export const NO_BYTES = Buffer.alloc(0)
 
-/** A value while it is being put together. */
+/**
+ * A type without its `readonly` modifiers, for a value that a generated reader is still filling in.
+ */
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
 /**
@@ -72,20 +93,23 @@ export class ProtocolReader extends Reader {
   #longStringsLeft = Infinity
   #flexible = false
   #hasLentBytes = false
-  /** Until {@link readSome} pauses. */
+  /** The number of elements that may still be read before {@link readSome} pauses. */
   #elementsToPause = Infinity
-  /** Tagged fields that were read so far. */
+  /** The number of tagged fields read so far. */
   #tags = 0
-  /** Where the message that has paused begins. */
+  /** The start of the message whose reading has paused, or undefined if none has. */
   #paused: Progress | undefined
-  /** Of the message of the last {@link readSome}. */
+  /** The start of the message of the last call of {@link readSome}. */
   #start: Progress | undefined
-  /** What {@link readSome} has of the long arrays, by the index of their first element. */
+  /**
+   * The long arrays that {@link readSome} has decoded wholly or in part, by the buffer index of
+   * their first element.
+   */
   #arrays: Map<number, ReadElements> | undefined
 
   /**
-   * @param options.maxElements bound on the elements of all arrays together, against frames of nothing but empty ones; the strings
-   * then have a bound, too
+   * @param options.maxElements the limit on the elements of all arrays together, which guards
+   * against frames of nothing but empty elements. With it, the strings are limited too.
    */
   constructor(
     buffer: Buffer,
@@ -104,7 +128,7 @@ export class ProtocolReader extends Reader {
     if (options.maxElements !== undefined) this.limitElements(options.maxElements)
   }
 
-  /** Whether something that was read is a view of the buffer. */
+  /** Whether any value that was read is a view of the buffer, which must then not be reused. */
   get hasLentBytes(): boolean {
     return this.#hasLentBytes
   }
@@ -115,8 +139,10 @@ export class ProtocolReader extends Reader {
   }
 
   /**
-   * Replaces `maxElements` by a bound on the elements that are read from here on, and bounds the strings.
-   * @param setting what raises it, for the error
+   * Limits the array elements and the strings that are read from here on. This replaces any earlier
+   * `maxElements`.
+   *
+   * @param setting the name of the setting that raises the limit, for the error message
    */
   limitElements(maxElements: number, setting = 'the limit'): void {
     this.#elementLimit = { maxElements, setting }
@@ -131,9 +157,13 @@ export class ProtocolReader extends Reader {
   }
 
   /**
-   * Reads a message, or the next {@link ELEMENTS_AT_ONCE} elements of its long arrays.
-   * @param read is called anew after each pause
-   * @returns undefined after a pause: the next call goes on
+   * Reads a message in steps, so that a huge request does not block the event loop. A call pauses
+   * after {@link ELEMENTS_AT_ONCE} elements of long arrays. The next call decodes the message from
+   * its start again, but skips the elements that it has kept.
+   *
+   * @param read the message's generated reader, which is called anew after each pause
+   *
+   * @returns the message, or undefined after a pause
    */
   readSome<T>(
     read: (reader: ProtocolReader, version: number) => T,
@@ -156,7 +186,7 @@ export class ProtocolReader extends Reader {
     }
   }
 
-  /** Frees what {@link readSome} has read; the next call begins that message again. */
+  /** Frees the elements that {@link readSome} has kept. The next call begins that message again. */
   forgetSome(): void {
     this.#paused = this.#start
     this.#arrays = undefined
@@ -178,7 +208,9 @@ export class ProtocolReader extends Reader {
     this.#longStringsLeft = progress.longStringsLeft
   }
 
-  /** Makes sure of the version, and reads lengths from here on as it has them. */
+  /**
+   * Checks that the message has this version, and switches to that version's encoding of lengths.
+   */
   startMessage(message: MessageShape, version: number): void {
     checkVersion(message, version)
     this.#context.name = message.name
@@ -198,7 +230,7 @@ export class ProtocolReader extends Reader {
     return this.#buffer.readDoubleBE(this.#take(8))
   }
 
-  /** Text form: base64url without padding, 22 characters. */
+  /** Reads a UUID in Kafka's text form: base64url without padding, 22 characters. */
   uuid(): string {
     const at = this.#take(UUID_BYTES)
     return this.#buffer.toString('base64url', at, at + UUID_BYTES)
@@ -211,7 +243,7 @@ export class ProtocolReader extends Reader {
     return at
   }
 
-  /** The length of what follows, −1 for null. */
+  /** Reads the length of the following bytes or array, which is −1 for null. */
   #length(): number {
     return this.#flexible ? this.unsignedVarint() - 1 : this.int32()
   }
@@ -230,7 +262,8 @@ export class ProtocolReader extends Reader {
     }
     const at = this.#take(length)
     const text = textAt(this.#buffer, at, length)
-    // A byte that is not UTF-8 becomes three, and no answer could name the string again.
+    // An invalid byte is decoded to U+FFFD, which takes three bytes, so a response could not repeat
+    // such a string within the limit.
     if (length > MAX_STRING_BYTES / 3 && Buffer.byteLength(text) > MAX_STRING_BYTES) {
       throw this.error(`a string of ${length} bytes is not UTF-8`)
     }
@@ -250,12 +283,15 @@ export class ProtocolReader extends Reader {
     return this.#string(this.#flexible ? this.unsignedVarint() - 1 : this.int16())
   }
 
-  /** With an int16 length in every version: only the client id of a request header. */
+  /**
+   * Reads a string that has an int16 length even in flexible versions. Only the client id of a
+   * request header is such a string.
+   */
   classicNullableString(): string | null {
     return this.#string(this.int16())
   }
 
-  /** Bytes with their length before them, as a view of the frame. */
+  /** Reads length-prefixed bytes, as a view of the frame. */
   data(): Buffer {
     return this.#present(this.nullableData())
   }
@@ -296,7 +332,10 @@ export class ProtocolReader extends Reader {
     return elements
   }
 
-  /** Goes on after the elements that were read before a pause. */
+  /**
+   * Reads an array during {@link readSome}. It resumes after the elements that were read before a
+   * pause, and may pause again.
+   */
   #longArray<T>(
     count: number,
     readElement: (reader: ProtocolReader, version: number) => T,
@@ -314,7 +353,7 @@ export class ProtocolReader extends Reader {
         const tagsBefore = this.#tags
         elements.push(readElement(this, version))
         this.#elementsToPause -= Math.floor((this.#tags - tagsBefore) / ELEMENT_TAGS)
-        // Without bounds the difference is not a number.
+        // Without limits both values are Infinity, and their difference is NaN.
         const textBytes = end.textBytesLeft - this.#textBytesLeft || 0
         this.#elementsToPause -= 1 + Math.floor(textBytes / ELEMENT_TEXT_BYTES)
         end = this.#progress()
@@ -344,7 +383,7 @@ export class ProtocolReader extends Reader {
     return this.unsignedVarint() === 0 ? null : readStruct(this, version)
   }
 
-  /** How many tagged fields follow; 0 in a version without. */
+  /** Reads the number of tagged fields that follow. Returns 0 in a version that is not flexible. */
   tagCount(): number {
     const count = this.#flexible ? this.unsignedVarint() : 0
     if (count > MAX_TAGS) {
@@ -354,7 +393,9 @@ export class ProtocolReader extends Reader {
     return count
   }
 
-  /** The number of the next tagged field, and the index after its payload. */
+  /**
+   * Reads the header of the next tagged field, and returns its tag and the index after its payload.
+   */
   tag(): { readonly tag: number; readonly end: number } {
     const tag = this.unsignedVarint()
     const size = this.unsignedVarint()
@@ -376,13 +417,13 @@ export class ProtocolReader extends Reader {
     }
   }
 
-  /** Leaves out the tagged fields of a struct that has none we know. */
+  /** Skips the tagged fields of a struct for which the schema defines none. */
   skipTags(): void {
     for (let left = this.tagCount(); left > 0; left--) this.skip(this.tag().end - this.index)
   }
 }
 
-/** What `array` takes for elements that are not structs. */
+/** The element readers to pass to `array` for elements that are not structs. */
 export const readInt8 = (reader: ProtocolReader): number => reader.int8()
 export const readInt16 = (reader: ProtocolReader): number => reader.int16()
 export const readInt32 = (reader: ProtocolReader): number => reader.int32()

@@ -6,7 +6,10 @@ import { checkVersion, type MessageShape } from './message-shape.ts'
 const MAX_STRING_BYTES = 0x7fff
 const UUID_BYTES = 16
 const TAG_CAPACITY = 64
-/** The last element of a piece ends beyond it. */
+/**
+ * The spare capacity of the buffer for a piece, because the last element of a piece ends beyond the
+ * piece size.
+ */
 const ROOM_BYTES = 1024
 
 /**
@@ -17,23 +20,39 @@ export interface RecordsSlice {
   readonly sizeInBytes: number
 }
 
-/** What a response's `records` field takes: bytes, which are copied, or a slice, which is not touched. */
+/**
+ * The value of a response's `records` field: bytes, which are copied, or a slice, which is only
+ * referenced.
+ */
 export type Records = Buffer | RecordsSlice
 
-/** Elements of an array that are not written yet. */
+/**
+ * A function that writes the remaining elements of an array, which were deferred because the
+ * current piece was full.
+ */
 type Rest = (writer: ProtocolWriter) => void
 
-/** The end of a long message. It was written once for its size, and is written again while it is sent. */
+/**
+ * The end of a long message that is not kept in memory. It has been encoded once to find its size,
+ * and is encoded again while it is sent.
+ */
 export interface Tail {
   readonly sizeInBytes: number
-  /** Each takes a step to write. The message must not have changed since its size was taken. */
+  /**
+   * The chunks of each piece, which is encoded when the iterator reaches it. The message must not
+   * have changed since its size was computed.
+   */
   readonly pieces: Iterable<readonly Records[]>
 }
 
 /**
- * Writes the fields of one message: the mirror of ProtocolReader, method by method.
+ * Writes the fields of one message. Each method is the counterpart of the one in ProtocolReader
+ * (protocol/reader.ts).
  *
- * Slices of records leave a seam in what is written: `chunks()` returns bytes and slices in the order to send them in.
+ * Three things are not written into the buffer: slices of records, large data, and the rest of an
+ * array once the buffer holds a whole piece of `pieceBytes`. Each leaves a seam, which records the
+ * position at which it belongs. {@link chunks} and {@link chunksInSteps} return the bytes and the
+ * slices in the order in which to send them.
  */
 export class ProtocolWriter extends Writer {
   readonly #seams: { readonly at: number; readonly slice: Records | Rest }[] = []
@@ -43,22 +62,28 @@ export class ProtocolWriter extends Writer {
   #sliceBytes = 0
 
   /**
-   * @param pieceBytes data that is as long is not copied, but left between seams as slices are; it must not change. Once
-   * so much is written, the rest of an array is left to {@link chunksInSteps}.
+   * @param pieceBytes the size of a piece. Data of at least this length is referenced instead of
+   * copied, and must not change. Once this many bytes are written, the rest of an array is deferred
+   * to {@link chunksInSteps}.
    */
   constructor(capacity?: number, pieceBytes = Infinity) {
     super(capacity)
     this.#pieceBytes = pieceBytes
   }
 
-  /** Makes sure of the version, and writes lengths from here on as it has them. */
+  /**
+   * Checks that the message has this version, and switches to that version's encoding of lengths.
+   */
   startMessage(message: MessageShape, version: number): void {
     checkVersion(message, version)
     this.#message = message
     this.#flexible = version >= message.flexibleFrom
   }
 
-  /** Bytes of what was written and of the slices between; the rests of arrays do not count. */
+  /**
+   * The bytes written so far, including referenced slices and data, but not the deferred elements
+   * of arrays.
+   */
   get totalBytes(): number {
     return this.length + this.#sliceBytes
   }
@@ -84,7 +109,7 @@ export class ProtocolWriter extends Writer {
     return this.bytes(bytes)
   }
 
-  /** Not zigzag; up to 2^32 − 1. */
+  /** Writes a varint without zigzag encoding, up to 2^32 − 1. */
   unsignedVarint(value: number): this {
     let rest = value >>> 0
     if (rest !== value) assert.fail(`${value} is no uint32`)
@@ -92,7 +117,7 @@ export class ProtocolWriter extends Writer {
     return this.int8(rest)
   }
 
-  /** The length of what follows, −1 for null. */
+  /** Writes the length of the following bytes or array, which is −1 for null. */
   #writeLength(length: number): void {
     if (this.#flexible) this.unsignedVarint(length + 1)
     else this.int32(length)
@@ -127,7 +152,10 @@ export class ProtocolWriter extends Writer {
     return this.#string(value, this.#flexible)
   }
 
-  /** With an int16 length in every version: only the client id of a request header. */
+  /**
+   * Writes a string that has an int16 length even in flexible versions. Only the client id of a
+   * request header is such a string.
+   */
   classicNullableString(value: string | null): this {
     return this.#string(value, false)
   }
@@ -148,7 +176,7 @@ export class ProtocolWriter extends Writer {
     return this
   }
 
-  /** A slice leaves a seam here instead of its bytes. */
+  /** Writes a `records` field. A slice leaves a seam instead of its bytes. */
   records(value: Records | null): this {
     return this.nullableRecords(this.#present(value))
   }
@@ -195,7 +223,7 @@ export class ProtocolWriter extends Writer {
     return this
   }
 
-  /** The struct itself, if null is not allowed. */
+  /** Writes a struct that must not be null. */
   struct<T>(
     value: T | null,
     writeStruct: (writer: ProtocolWriter, value: T, version: number) => void,
@@ -226,12 +254,14 @@ export class ProtocolWriter extends Writer {
     return this
   }
 
-  /** How many tagged fields follow; nothing in a version without. */
+  /**
+   * Writes the number of tagged fields that follow, or nothing in a version that is not flexible.
+   */
   tagCount(count: number): this {
     return this.#flexible ? this.unsignedVarint(count) : this
   }
 
-  /** One tagged field; they go in the order of their numbers. */
+  /** Writes one tagged field. The fields must be written in ascending order of their tags. */
   tag(tag: number, writePayload: (writer: ProtocolWriter) => unknown): this {
     const payload = new ProtocolWriter(TAG_CAPACITY)
     payload.#message = this.#message
@@ -242,7 +272,10 @@ export class ProtocolWriter extends Writer {
     return this.bytes(payload.view())
   }
 
-  /** The error for a field that holds more than its default and has no place in this version. */
+  /**
+   * Creates the error for a field that has a value other than its default, but does not exist in
+   * this version.
+   */
   unsupported(field: string, version: number): KafkatsError {
     return new KafkatsError(
       'KAFKATS_UNSUPPORTED_VERSION',
@@ -251,9 +284,10 @@ export class ProtocolWriter extends Writer {
   }
 
   /**
-   * What was written, cut where slices of records belong: views and slices in the order to send them in, none of them
-   * empty. The views stay valid as long as nothing more is written.
-   * @returns undefined if arrays are not complete: {@link chunksInSteps} writes their rests
+   * Returns the message as views of the written bytes and the slices between them, in the order in
+   * which to send them. No chunk is empty. The views stay valid as long as nothing more is written.
+   *
+   * @returns undefined if elements of arrays were deferred, which {@link chunksInSteps} writes
    */
   chunks(): Records[] | undefined {
     if (this.#seams.length === 0 && this.length > 0) return [this.view()]
@@ -263,8 +297,11 @@ export class ProtocolWriter extends Writer {
   }
 
   /**
-   * {@link chunks} of everything; each step writes a piece.
-   * @param keptBytes what follows about so many bytes in memory is left to the tail
+   * Like {@link chunks}, but also writes the deferred elements of arrays, and yields after each
+   * piece.
+   *
+   * @param keptBytes roughly the most encoded bytes to keep in memory. The rest of the message
+   * becomes the tail.
    */
   *chunksInSteps(keptBytes = Infinity): Generator<void, { chunks: Records[]; tail?: Tail }, void> {
     const chunks: Records[] = []
@@ -287,7 +324,12 @@ export class ProtocolWriter extends Writer {
     return { chunks, tail: { sizeInBytes, pieces: this.#pieces(coming) } }
   }
 
-  /** @param coming the next part last; it holds what follows each piece */
+  /**
+   * Yields the chunks of one piece at a time, and encodes deferred elements when it reaches them.
+   *
+   * @param coming a stack of the parts that remain, with the next one last. It is updated with each
+   * piece.
+   */
   *#pieces(coming: (Records | Rest)[]): Generator<Records[], void, void> {
     for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
       if (typeof part === 'function') {
@@ -317,12 +359,12 @@ export class ProtocolWriter extends Writer {
   }
 }
 
-/** In bytes. */
+/** Returns the size of bytes or of a slice, in bytes. */
 export function sizeOf(records: Records): number {
   return Buffer.isBuffer(records) ? records.length : records.sizeInBytes
 }
 
-/** What `array` takes for elements that are not structs. */
+/** The element writers to pass to `array` for elements that are not structs. */
 export const writeInt8 = (writer: ProtocolWriter, value: number): unknown => writer.int8(value)
 export const writeInt16 = (writer: ProtocolWriter, value: number): unknown => writer.int16(value)
 export const writeInt32 = (writer: ProtocolWriter, value: number): unknown => writer.int32(value)

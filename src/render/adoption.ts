@@ -1,3 +1,7 @@
+/**
+ * Renders the result of the `adopt` command, which copies partition directories into a log
+ * directory that a broker can start on.
+ */
 import type { FormerRetention } from '../internal-topics/placement/destination-configs.ts'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
@@ -5,7 +9,7 @@ import { retentionOffText } from './retention-text.ts'
 import { renderTable, textWidth } from './table.ts'
 import { wrap } from './wrap.ts'
 
-/** What `adopt` returns, as far as it is shown. */
+/** The fields of the result of `adopt` that the text uses. */
 export interface ShownAdoption {
   readonly root: string
   readonly node?: {
@@ -29,7 +33,9 @@ export interface ShownAdoption {
   }[]
 }
 
-/** The adopted partitions, and what is left to the user. */
+/**
+ * Returns a table of the adopted partitions, followed by notes on what the user still has to do.
+ */
 export function adoptionText({ node, topics, partitions }: ShownAdoption, width: number): string {
   const ids = new Map(topics.map(({ topic, topicId }) => [topic, topicId]))
   const table = renderTable({

@@ -1,3 +1,7 @@
+/**
+ * Renders the result of the `assign` command, which simulates the rebalances of a consumer group,
+ * as a map of partitions for each member.
+ */
 import type { Assignment } from '../assignors/assignment.ts'
 import type { GroupChange, SimulatedStep } from '../operations/assign/simulation.ts'
 import { plural, renderTable, textWidth } from './table.ts'
@@ -6,15 +10,21 @@ const HAS = '#'
 const GETS = '+'
 const GIVES = '-'
 const OTHER = '.'
-/** Every fifth partition is numbered. */
+/** The distance between the partition numbers on the ruler above a map. */
 const TICK = 5
-/** A longer member id or topic takes several lines, so that partitions have room. */
+/**
+ * The maximum width of a member id or topic. A longer one takes several lines, so that the
+ * partitions have room.
+ */
 const WIDEST_NAME = 24
 const NARROWEST_MAP = 20
 const LINES = new RegExp(`.{1,${WIDEST_NAME}}`, 'gsu')
 const HEAD = ['topic', 'member', 'partitions', 'count'] as const
 
-/** Each step with a line a member, in which each partition is a character below its number. */
+/**
+ * Returns a table for each step of the simulation. Each member has a line, in which each partition
+ * is one character below its number.
+ */
 export function assignText(
   steps: readonly SimulatedStep[],
   options: { readonly width: number; readonly color: boolean },
@@ -59,7 +69,7 @@ function rowsOf(step: SimulatedStep, width: number): string[][] {
   return [...rows, ...sums]
 }
 
-/** In lines that leave room for the partitions. */
+/** Breaks a name into lines of at most {@link WIDEST_NAME} characters. */
 function broken(name: string): string {
   return (name.match(LINES) ?? []).join('\n')
 }
@@ -89,7 +99,10 @@ function mapOf(
   }).join('')
 }
 
-/** All topics of a step, up to the highest partition that somebody has or had. */
+/**
+ * Returns the topics of a step, sorted by name, each with its partition count as far as any
+ * member's current or lost partitions show it.
+ */
 function topicsOf({ members }: SimulatedStep): Map<string, number> {
   const topics = new Map<string, number>()
   for (const { assigned, lost } of members) {
@@ -112,7 +125,7 @@ function titleOf({ change, round, moved, paused }: SimulatedStep): string {
   return `${name}: ${moves}${pauses}`
 }
 
-/** As `--then` takes it. */
+/** Formats a change of the group in the syntax of `--then`. */
 export function changeText(change: GroupChange): string {
   if (change.kind === 'partitions') return `${change.topic}:${change.count}`
   return `${change.kind === 'join' ? '+' : '-'}${change.memberId}`

@@ -1,6 +1,9 @@
 const EIGHTHS = ['', '▏', '▎', '▍', '▌', '▋', '▊', '▉'] as const
 
-/** A bar of at most `width` blocks, in eighths of a block; what is not zero shows at least one eighth. */
+/**
+ * Draws a bar of at most `width` characters, to an eighth of a character. Any positive value shows
+ * at least one eighth.
+ */
 export function bar(value: number, max: number, width: number): string {
   if (!(value > 0) || !(max > 0)) return ''
   const eighths = Math.max(1, Math.round((Math.min(value, max) / max) * width * 8))
@@ -9,7 +12,10 @@ export function bar(value: number, max: number, width: number): string {
 
 const SPARKS = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
-/** A character for each value, as high as the value is to the greatest; `·` for zero. */
+/**
+ * Draws one character for each value, whose height is proportional to the value. Zero is drawn as
+ * `·`.
+ */
 export function sparkline(values: readonly number[]): string {
   const most = Math.max(...values)
   return values

@@ -2,8 +2,9 @@ import { dirname, join } from 'node:path'
 import type { Finding, FindingCode } from '../sources/finding.ts'
 
 /**
- * The warnings about files that still describe a part of the log that is damaged or lost. The
- * repair of that part settles them too.
+ * Returns those findings of `verify` that only follow from other damage: warnings about indexes,
+ * snapshots and checkpoints that still describe a damaged or lost part of the log. Repairing that
+ * part fixes them too, so the default output hides them.
  *
  * @param damagedEnds the partition directories whose logs end with damage
  */
@@ -22,7 +23,8 @@ export function consequencesAmong(
       return earlyEnds.has(dirname(path))
     if (code === 'I5-position') return cutLogs.has(path.replace(/\.index$/, '.log'))
     if (code === 'K9-not-clean') return lostEnds.has(path)
-    // All partitions share the checkpoint, so only the start of the message names this one.
+    // All partitions share the checkpoint file, so only the start of the message names this
+    // partition.
     return (
       code === 'K1-recovery-point' && lostEnds.has(join(dirname(path), ...message.split(':', 1)))
     )
@@ -30,7 +32,7 @@ export function consequencesAmong(
   return new Set(findings.filter(follows))
 }
 
-/** A path without `./` and without a separator at its end. */
+/** Normalizes a path, so that it has no `./` and no trailing separator. */
 function plain(path: string): string {
   return join(path, '.')
 }

@@ -1,3 +1,7 @@
+/**
+ * Renders the results of copying partitions: to a directory, with or without their contents, or
+ * into a topic of a cluster.
+ */
 import type { CopiedPartition } from '../operations/copy/partition.ts'
 import type { RedactedPartition } from '../operations/copy/redact.ts'
 import type { SentPartition } from '../operations/copy/sent-offsets.ts'
@@ -16,7 +20,7 @@ export function copyText(copies: readonly CopiedPartition[]): string {
     .join('')
 }
 
-/** A line for each partition that was copied without its contents. */
+/** Returns a line for each partition that was copied with its contents redacted. */
 export function redactText(copies: readonly RedactedPartition[]): string {
   return copies
     .map(({ copy, batches, bytes, damaged, leftOut }) => {
@@ -29,8 +33,10 @@ export function redactText(copies: readonly RedactedPartition[]): string {
 }
 
 /**
- * Says how far a copy into a topic has come, and how it goes on.
- * @param copy.count of all records that were acknowledged
+ * Returns the text for a copy into a topic that has stopped early: how far each partition has come,
+ * and the command that sends the rest.
+ *
+ * @param copy.count the number of all records that the cluster has acknowledged
  */
 export function incompleteText(
   copy: {

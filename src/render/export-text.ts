@@ -2,7 +2,12 @@ import type { ExportResult } from '../formats/export/destination.ts'
 import { formatBytes, plural } from './format.ts'
 import { escapeLine } from '../base/text/escape.ts'
 
-/** Says that records are among the exported ones that readers of committed records do not get; undefined if there are none. */
+/**
+ * Returns the note that an export includes records of aborted or open transactions, or undefined if
+ * it includes none.
+ *
+ * @param records the number of such records, or null if it is unknown
+ */
 export function uncommittedNote(records: number | null): string | undefined {
   if (records === 0) return undefined
   const leaveOut = '--isolation read_committed leaves them out'

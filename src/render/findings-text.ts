@@ -1,3 +1,8 @@
+/**
+ * Renders the result of the `verify` command. A finding is one problem or note, with a code, a
+ * severity, a file and often a hint that says what to do. Findings of severity `info` are called
+ * notes.
+ */
 import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
 import { paint, type Style } from './color.ts'
 import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
@@ -20,7 +25,10 @@ export interface PrintedVerification {
   readonly findings: readonly Finding[]
 }
 
-/** From the worst. */
+/**
+ * The colour of each severity. The keys are ordered from the worst, and {@link worstFirst} relies
+ * on that.
+ */
 const STYLES: Readonly<Record<Severity, Style>> = {
   fatal: 'red',
   error: 'red',
@@ -31,19 +39,23 @@ const STYLES: Readonly<Record<Severity, Style>> = {
 /** This finding comes first, whichever severities are listed, because it decides what can be done about the others. */
 const FULL_DISK = 'K45-disk-full'
 
-/** Without `verbose`, so many findings of one kind are shown of a file; the others are counted. */
+/**
+ * The maximum number of findings of one kind that are listed for one file without `verbose`. The
+ * others are only counted.
+ */
 const MAX_OF_KIND = 5
 
 /**
- * Findings grouped by file, those with the worst first; the notes in short; the verdict of each partition, if there
- * are several; what was checked, and the verdict over all.
+ * Returns the whole report: the findings grouped by file, the worst first; a summary of the notes;
+ * a verdict for each partition, if there are several; the totals of what was checked; and the
+ * overall verdict.
  */
 export function findingsText(
   result: PrintedVerification,
   options: {
     readonly color?: boolean
     readonly width?: number
-    /** The lowest severity to list; verdicts are about all. */
+    /** The lowest severity to list. The verdicts still cover all findings. */
     readonly least?: Severity
     /** Lists every finding with its file and hint, and counts the notes in the verdict. */
     readonly verbose?: boolean
@@ -51,9 +63,15 @@ export function findingsText(
     readonly damagedEnds?: readonly string[]
     /** The path that was checked, if it is only one. */
     readonly base?: string | undefined
-    /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
+    /**
+     * The log directory, if a whole one was checked. The text then says whether a broker can start
+     * on it, which needs the metadata log too.
+     */
     readonly root?: VerifiedRoot | undefined
-    /** For partitions that were named by themselves: their metadata log was at hand. */
+    /**
+     * Whether the metadata log was available, if partitions were checked without their whole log
+     * directory.
+     */
     readonly knowsTopics?: boolean | undefined
   } = {},
 ): string {
@@ -96,7 +114,7 @@ function consequencesText(count: number): string {
   return `--verbose also shows ${warnings} from this damage.`
 }
 
-/** Otherwise in the order they came. */
+/** Sorts the files by their worst finding. Files of the same severity keep their order. */
 function worstFirst(
   byFile: ReadonlyMap<string, readonly ShownFinding[]>,
 ): readonly (readonly [string, readonly ShownFinding[]])[] {
@@ -128,10 +146,13 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
   return `${lines.join('')}${others}\n`
 }
 
-/** Findings whose file is the partition directory, whatever its name. */
+/** Matches the codes of findings whose `file` is the partition directory, whatever its name. */
 const OF_PARTITION = /^P[2346]-/
 
-/** The directory of a file; findings about a partition directory name it themselves. */
+/**
+ * Returns the directory that a finding belongs to: its `file` if that is a partition directory, and
+ * otherwise the parent of its `file`.
+ */
 function folderOf({ file: path, code }: Finding): string {
   const [, folder = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
   return folder === '' || OF_PARTITION.test(code) || /-(\d+|delete|stray|future)$/.test(name)
@@ -185,7 +206,8 @@ function indent(text: string): string {
 
 function summaryLine(result: PrintedVerification, width: number): string {
   const { partitions, segments, batches, records, bytes } = result
-  // Files that were named alone are no partition, and "0 segments" would suggest that nothing was checked.
+  // Files that were named individually belong to no partition, and "0 segments" would suggest that
+  // nothing was checked.
   const areFiles = partitions === 0 && bytes > 0
   const counted = (count: number, one: string, many?: string): string[] =>
     areFiles && count === 0 ? [] : [plural(count, one, many)]
@@ -199,7 +221,11 @@ function summaryLine(result: PrintedVerification, width: number): string {
   return wrap(`${parts.join(', ')} in ${formatDuration(result.seconds * 1000)}`, width)
 }
 
-/** Empty if the verdict says it already, if something could not be read, if a disk is full, or if it depends on the node's role or release. */
+/**
+ * Returns the sentence that says whether a broker can start. It is empty if the verdict says so
+ * already, if something could not be read, if a disk is full, or if the answer depends on the
+ * node's role or release.
+ */
 function startVerdict(
   findings: readonly Finding[],
   { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedRoot,
@@ -233,7 +259,10 @@ function startVerdict(
     : `${starts} if its metadata log is in another one.`
 }
 
-/** Empty if the verdict is that of KRaft already. */
+/**
+ * Returns the warning about a log directory that is, or may be, from a broker with ZooKeeper. It is
+ * empty for a KRaft node.
+ */
 function kraftVerdict(root: VerifiedRoot | undefined): string {
   if (root?.zooKeeper === undefined) return ''
   const { isCertain, warning } = root.zooKeeper
@@ -242,7 +271,7 @@ function kraftVerdict(root: VerifiedRoot | undefined): string {
     : `No file tells whether the broker used ZooKeeper. If it did, then ${warning}. If it used KRaft, it does not start without its meta.properties: verify all its log directories together.`
 }
 
-/** Empty if no partition is lost. */
+/** Returns the sentence that names the lost partitions, or an empty string if there are none. */
 function lostPartitions(findings: readonly Finding[]): string {
   const names = findings
     .filter(({ code }) => code === 'K26-partition-lost')
@@ -250,11 +279,13 @@ function lostPartitions(findings: readonly Finding[]): string {
   return names.length === 0 ? '' : `All records of ${namesText(names)} are lost here.`
 }
 
-/** What findings amount to, by how many there are of each severity. */
+/** Returns the verdict for the given number of findings of each severity. */
 export function verdictOf(counts: Readonly<Record<Severity, number>>): {
   readonly words: string
   readonly severity: Severity
-  /** Such as `2 errors, 1 note`; empty without a finding. */
+  /**
+   * The counts as text, such as `2 errors, 1 note`, or an empty string if there are no findings.
+   */
   readonly counted: string
 } {
   const { fatal, error, warning, info } = counts
@@ -279,7 +310,10 @@ export function shortVerdict(counts: Readonly<Record<Severity, number>>): string
   return counted === '' ? words : `${words} (${counted})`
 }
 
-/** What cannot be read is not known to be damaged. */
+/**
+ * The code for a file that could not be read. Such a file is not known to be damaged, so it gets a
+ * verdict of its own.
+ */
 const UNREADABLE = 'N5-unreadable'
 
 function verdict(findings: readonly Finding[], color: boolean): string {

@@ -1,25 +1,31 @@
+/**
+ * Folds repeated warnings of `verify` into one, so that a partition with the same problem in many
+ * files gets one entry in the report.
+ */
 import { basename, extname } from 'node:path'
 import type { Finding } from '../sources/finding.ts'
 import { formatCount } from './format.ts'
 import { countOf } from './notes-text.ts'
 
-/** A finding as the text shows it. */
+/** A finding as the report lists it, which may stand for several warnings. */
 export interface ShownFinding extends Finding {
-  /** How many warnings it stands for, if they are several. */
+  /** The number of warnings that were folded into this one, if there were several. */
   readonly foldedCount?: number
-  /** They take the place of the message, if those warnings are in several files. */
+  /** The lines that replace the message if the folded warnings are about several files. */
   readonly lines?: readonly string[]
 }
 
 /**
- * Makes one of the warnings that have the same code and hint in one partition. It takes the place
- * of the first, and is about the partition directory if they are in several files.
+ * Merges the warnings that have the same code and hint in one partition. The merged warning takes
+ * the place of the first, and its `file` is the partition directory if the warnings are about
+ * several files.
  */
 export function withFoldedWarnings(
   findings: readonly Finding[],
   folderOf: (finding: Finding) => string,
 ): ShownFinding[] {
-  // The files of a log directory have findings about different partitions.
+  // Codes that begin with K concern the log directory, whose files have findings about different
+  // partitions, so they are not folded.
   const isFoldable = ({ severity, code }: Finding): boolean =>
     severity === 'warning' && !code.startsWith('K')
   const groups = Map.groupBy(findings, (each) =>
@@ -39,7 +45,10 @@ export function withFoldedWarnings(
   })
 }
 
-/** @param warnings those about one kind of file */
+/**
+ * Returns one line for the warnings about one kind of file: the first warning, and the number of
+ * the others.
+ */
 function kindOfFileText(warnings: readonly Finding[]): string[] {
   const [first] = warnings
   if (first === undefined) return []

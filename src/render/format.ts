@@ -1,3 +1,5 @@
+/** Formats sizes, counts, offsets, times and durations for human-readable output. */
+
 const BINARY_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 /** The greatest time a `Date` holds, in milliseconds. */
 const MAX_DATE_MS = 8_640_000_000_000_000n
@@ -16,14 +18,18 @@ export function formatBytes(bytes: number | bigint): string {
 
 /** `1,234,567`. */
 export function formatCount(count: number | bigint): string {
-  // A whole number does without ICU, whose tables take 9 ms to load.
+  // Integers are formatted without ICU, whose tables take 9 ms to load.
   if (typeof count === 'bigint' || Number.isSafeInteger(count)) {
     return count.toString().replace(/\B(?=(\d{3})+$)/g, ',')
   }
   return count.toLocaleString('en-US', { maximumFractionDigits: 0 })
 }
 
-/** `1 record`, `1,234 records`. @param many if it is not `one` with an s */
+/**
+ * Formats a count with its noun, such as `1 record` or `1,234 records`.
+ *
+ * @param many the plural, if it is not `one` with an s
+ */
 export function plural(count: number | bigint, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${Number(count) === 1 ? one : many}`
 }
@@ -43,7 +49,10 @@ export function formatLogOffsets(logStartOffset: bigint, logEndOffset: bigint): 
   return formatOffsets(logStartOffset, logEndOffset - 1n)
 }
 
-/** ISO 8601 in UTC; -1, which Kafka writes for no timestamp, is `none`, and what no calendar holds stays a number. */
+/**
+ * Formats a timestamp as ISO 8601 in UTC. -1, which Kafka writes for no timestamp, becomes `none`,
+ * and a value beyond the range of a Date stays a number.
+ */
 export function formatTime(ms: bigint): string {
   if (ms === -1n) return 'none'
   if (ms > MAX_DATE_MS || ms < -MAX_DATE_MS) return `${ms.toString()} ms`
@@ -74,7 +83,11 @@ function twoUnits(value: number, size: number, large: string, small: string): st
   return `${Math.floor(value / size)} ${large} ${String(value % size).padStart(2, '0')} ${small}`
 }
 
-/** A note, which is written to follow "Note: ", as a sentence of its own. One that begins with a name keeps its first letter. */
+/**
+ * Turns a note, which is worded to follow "Note: ", into a sentence with a capital and a full stop.
+ * The first letter stays small unless the first word consists only of small letters, because it may
+ * be a name such as `orders-0`.
+ */
 export function sentence(note: string): string {
   return `${note.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}.`
 }

@@ -7,6 +7,10 @@ import { renderTable } from './table.ts'
 
 const MAX_CELL_LENGTH = 200
 
+/**
+ * Returns the preview of an import: how the input's columns are interpreted, and a table of the
+ * first records.
+ */
 export function previewText({ layout, firstRecords }: ImportDryRun, width: number): string {
   const rows = firstRecords.map(({ timestamp, key, value }) => [
     timestamp === null ? '(now)' : formatTime(timestamp),

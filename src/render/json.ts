@@ -7,7 +7,10 @@ export { parseJsonExact } from '../base/text/exact-json.ts'
  * double cannot hold is read as a bigint.
  */
 
-/** Like `JSON.stringify`, with bigints as digits and escapes for all that a terminal acts on. `undefined` and functions are left out, `toJSON` is honoured. */
+/**
+ * Like `JSON.stringify`, but writes bigints as digits, and escapes every character that a terminal
+ * would act on. `undefined` and functions are left out, and `toJSON` is honoured.
+ */
 export function stringify(value: unknown, indent = 0): string {
   return escapeData(JSON.stringify(value, withDigits, indent) ?? 'null')
 }
@@ -15,7 +18,10 @@ export function stringify(value: unknown, indent = 0): string {
 /** TypeScript 6, which writes the declarations, does not know this function. */
 const { rawJSON } = JSON as JSON & { readonly rawJSON: (text: string) => unknown }
 
-/** A user's decoder module may give bigints a `toJSON`, whose result would be in `value`. */
+/**
+ * The replacer that writes bigints as digits. It reads the original from `this`, because a user's
+ * decoder module may give bigints a `toJSON`, whose result would be in `value`.
+ */
 function withDigits(this: Record<string, unknown>, key: string, value: unknown): unknown {
   const given = this[key]
   return typeof given === 'bigint' ? rawJSON(given.toString()) : value

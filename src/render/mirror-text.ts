@@ -1,15 +1,22 @@
 import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { renderTable } from './table.ts'
 
-/** What `mirror` returns, as far as it is shown. */
+/** The fields of the result of the `mirror` command that the text uses. */
 export interface ShownMirror {
   readonly partitions: readonly {
     readonly partition: string
     readonly logStartOffset: bigint
     readonly logEndOffset: bigint
   }[]
+  /**
+   * The number of consumer groups whose offsets were copied, or undefined if offsets are not
+   * copied.
+   */
   readonly groups: number | undefined
   readonly bytes: number
+  /**
+   * How long the mirror keeps data that the cluster has deleted. A negative value means forever.
+   */
   readonly keepMs: number
 }
 

@@ -1,3 +1,7 @@
+/**
+ * Summarizes the notes of the `verify` command, which are its findings of severity `info`, for the
+ * output without `--verbose`.
+ */
 import { basename, isAbsolute, relative } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type { Finding, FindingCode } from '../sources/finding.ts'
@@ -5,7 +9,10 @@ import { paint } from './color.ts'
 import { formatCount, sentence } from './format.ts'
 import { wrap } from './wrap.ts'
 
-/** A broker's ordinary work leaves these notes or sets them right, so only `--verbose` shows them. Any other note may call for action. */
+/**
+ * The notes that a broker's ordinary work causes or corrects, so that only `--verbose` shows them.
+ * Any other note may call for action.
+ */
 const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'L14-no-epoch',
   'L19-coordinator-epoch',
@@ -20,14 +27,18 @@ const ROUTINE: ReadonlySet<FindingCode> = new Set([
   'E3-starts-later',
   'E5-older-format',
   'N4-leftover',
-  // The source notes the directories that hold logs.
+  // The code that resolves the paths already prints its own note about the directories that hold
+  // logs.
   'N11-not-checked',
   'K3-log-start',
   'K5-cleaner-offset',
   'K8-metadata-edited',
 ] as const)
 
-/** These limit what the verdict covers, so several of one kind are told with the names of their partitions. */
+/**
+ * The wording of notes that limit what the verdict covers. Several of one kind are reported
+ * together, with the names of all their partitions.
+ */
 const OF_PARTITIONS: Readonly<Partial<Record<FindingCode, (names: string) => string>>> = {
   'K25-partition-not-there': (names) =>
     `there is no directory for ${names}; a broker creates what is missing`,
@@ -35,7 +46,10 @@ const OF_PARTITIONS: Readonly<Partial<Record<FindingCode, (names: string) => str
     `the offsets of ${names} that are only in remote storage were not checked`,
 }
 
-/** Each of these is about a whole directory, so the first cannot stand for the others. */
+/**
+ * The notes that are each about a whole directory. All of them are printed, because the first
+ * cannot stand for the others.
+ */
 const OF_DIRECTORY: ReadonlySet<FindingCode> = new Set([
   'K28-expired',
   'K35-config-too-old',
@@ -52,13 +66,16 @@ const POSSIBLE_LOSSES: ReadonlySet<FindingCode> = new Set([
 interface NotesOptions {
   readonly color: boolean
   readonly width: number
-  /** Files below this path are named from there. */
+  /** The path relative to which the files below it are named. */
   readonly base?: string | undefined
-  /** No metadata log was missing for what was checked. */
+  /** Whether the metadata log was available for everything that was checked. */
   readonly hasMetadata: boolean
 }
 
-/** The notes of `verify` in short: a sentence for each kind that may call for action. It is empty if none does. */
+/**
+ * Returns a sentence for each kind of note that may call for action, or an empty string if there is
+ * none.
+ */
 export function notesText(notes: readonly Finding[], options: NotesOptions): string {
   const { color, width, hasMetadata } = options
   // With the topics' configs, a lost segment is an error of its own. Without them, as with ZooKeeper, a gap may be its only sign.
@@ -80,7 +97,10 @@ export function notesText(notes: readonly Finding[], options: NotesOptions): str
   return `${lines.join('')}${paint('dim', '--verbose shows the notes in full.', color)}\n\n`
 }
 
-/** For an output without notes: what the verdict does not cover and what a broker would delete must still be said. */
+/**
+ * Returns the notes that must be printed even in an output without notes: those on data that the
+ * verdict does not cover, and on data that a broker would delete.
+ */
 export function caveatsText(findings: readonly Finding[], width: number): string {
   const texts = [...new Set(findings.map(({ code }) => code))].flatMap((code) => {
     const notes = findings.filter((note) => note.code === code)
@@ -96,7 +116,7 @@ function partitionsText(code: FindingCode, notes: readonly Finding[]): string | 
   return OF_PARTITIONS[code]?.(namesText(notes.map(({ file }) => basename(file))))
 }
 
-/** Includes the findings that were only counted. */
+/** Counts findings, including the repetitions that one finding stands for. */
 export function countOf(findings: readonly Finding[]): number {
   return findings.reduce((sum, { repeated = 1 }) => sum + repeated, 0)
 }
@@ -113,7 +133,10 @@ function kindText(notes: readonly Finding[], { base }: Pick<NotesOptions, 'base'
   return `${place}${message}${more === 0 ? '' : ` (and ${formatCount(more)} more of this kind)`}`
 }
 
-/** A file as it is reached from `base`. It is empty for `base` itself, and unchanged if it lies elsewhere. */
+/**
+ * Returns the path of a file relative to `base`. The result is empty for `base` itself, and
+ * unchanged for a file outside it.
+ */
 export function shortPath(file: string, base: string | undefined): string {
   if (base === undefined) return file
   const path = relative(base, file)

@@ -1,26 +1,30 @@
+/** Words the lines that the broker logs at its start, after it has opened a log directory. */
 import { type LogManager, parsePartitionFolder } from '../storage/index.ts'
 import { formatCount, formatDuration, plural } from './format.ts'
 import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
 
-/** How many logs that could not be opened, or that lost something, are named one by one. */
+/** The maximum number of offline logs, and of losses, that get a line each. */
 const MAX_LINES = 50
 
-/** A line of a broker's log. */
+/** A line of the broker's diagnostic output. */
 export interface OpenedLine {
   readonly level: 'info' | 'warn' | 'error'
   readonly text: string
 }
 
-/** What a broker has opened: the counts, the logs that are offline and why, and what it leaves unserved. */
+/**
+ * Returns the lines about an opened log directory: the counts, the logs that are offline and why,
+ * and the offsets that are not served.
+ */
 export function openedLines(
   { root, logs, offline, opened: open }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
   options: {
-    /** What the broker has to report of the directory. */
+    /** The broker's notes about the directory. */
     readonly notes: readonly string[]
-    /** What the start took from logs. */
+    /** A description of each loss of data that recovery has caused at this start. */
     readonly losses: readonly string[]
     readonly openMs: number
-    /** There were logs, and no clean stop before. */
+    /** Whether the directory had logs and was not shut down cleanly. */
     readonly recovered: boolean
     readonly readOnly: boolean
     readonly reasonOf: (error: unknown) => string
@@ -36,7 +40,7 @@ export function openedLines(
   const add = (level: OpenedLine['level'], texts: readonly string[]): void => {
     lines.push(...texts.map((text) => ({ level, text })))
   }
-  // As in "topics" and "info", the counts are those of the users' topics.
+  // As in the commands `topics` and `info`, the counts leave out Kafka's internal topics.
   const topicsOf = (names: Iterable<string>): readonly string[] =>
     [...names]
       .flatMap((name) => parsePartitionFolder(name)?.topic ?? [])
@@ -67,7 +71,7 @@ export function openedLines(
   return lines
 }
 
-/** The first texts, and how many more there are. */
+/** Returns the first {@link MAX_LINES} texts, and a line with the number of the others. */
 function firstOf(texts: readonly string[], what: string): readonly string[] {
   const more = texts.length - MAX_LINES
   const first = texts.slice(0, MAX_LINES)

@@ -1,3 +1,8 @@
+/**
+ * Produces the output of a piece, which is a range of a partition that a worker thread turns into
+ * output ahead of the command (sources/read/pieces/pieces.ts). This file prints the pieces of
+ * `read`, and hands those of `export` to formats/export/exported-pieces.ts.
+ */
 import { escapeLines } from '../base/text/escape.ts'
 import { TextBuffer } from '../base/text/text-buffer.ts'
 import { copiedDecoding } from '../formats/decode/decoding.ts'
@@ -6,7 +11,10 @@ import { consume } from '../sources/read/consume.ts'
 import type { MakeOutput, Makers } from '../sources/read/pieces/maker.ts'
 import { isFull, partitionFormat, type PrintJob, type WriteSome } from './record-format.ts'
 
-/** The code for the jobs of `read`, and for those of `export`. */
+/**
+ * The functions that decode a piece's records and produce its output, for the jobs of `read` and of
+ * `export`.
+ */
 export const PIECE_MAKERS: Makers = {
   decodingOf: copiedDecoding,
   outputOf: async (job) =>
@@ -15,6 +23,7 @@ export const PIECE_MAKERS: Makers = {
       : (await import('../formats/export/exported-pieces.ts')).exportMaker(job as ExportJob),
 }
 
+/** Returns the function that prints the records of one piece through `write`, and counts them. */
 function printMaker(job: PrintJob): MakeOutput {
   const text = new TextBuffer()
   return async (source, { write, selection, ...reading }) => {

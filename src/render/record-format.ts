@@ -1,3 +1,8 @@
+/**
+ * The output formats of the `read` command: text, NDJSON, kcat templates, and batch headers. A
+ * format takes records either by the batch, or by the window, which is a buffer with the positions
+ * of many records in it.
+ */
 import type { TextBuffer } from '../base/text/text-buffer.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'
@@ -19,20 +24,26 @@ import type { RecordWindow } from '../sources/read/record-window.ts'
 import { windowOf } from '../sources/read/selected-records.ts'
 
 /**
- * Writes the next records with their newlines, or the batch if the format is of batches, and returns how many. It stops after `most`,
- * and when `out` {@link isFull}.
+ * Writes the next records with their newlines, or the next batch in the format `batches`, and
+ * returns how many it wrote. It stops after `most`, and when `out` {@link isFull}.
  */
 export type WriteSome = (out: TextBuffer, most: number) => number
 
-/** Turns what was selected into output. */
+/** A format that turns selected records into output. */
 export interface RecordFormat {
-  /** Errors of damaged records come before the first record. */
+  /**
+   * Returns the writer for the selected records of a batch. The error for a damaged record is
+   * thrown before the first record is written.
+   */
   readonly ofBatch: (selected: SelectedBatch) => WriteSome
-  /** Absent if the format needs each batch. */
+  /** Returns the writer for a window of records. It is absent if the format needs each batch. */
   readonly ofWindow?: (window: RecordWindow) => WriteSome
 }
 
-/** Records go to the output in pieces of this size, however small their batches are. */
+/**
+ * The number of bytes that are collected before they go to the output, however small the batches
+ * are.
+ */
 const PIECE_BYTES = 64 * 1024
 
 /** Whether the text has to go to the output before more is written. */
@@ -43,15 +54,18 @@ export function isFull(out: TextBuffer): boolean {
 export interface RecordFormatOptions {
   readonly place: TemplatePlace
   readonly encodings: Encodings
-  /** Name of the partition, for lines that name it. */
+  /** The name of the partition, if each line should name it. */
   readonly label?: string | undefined
-  /** Leave out batches of which no record was selected. */
+  /** Whether records are filtered, in which case batches without a selected record are left out. */
   readonly isFiltered?: boolean | undefined
 }
 
 export const RECORD_FORMATS = ['text', 'ndjson', 'template', 'batches'] as const
 
-/** The format of a name. Throws InvalidArgumentError for a template that is missing, invalid, or given with another format. */
+/**
+ * Returns the format with this name. Throws InvalidArgumentError for a template that is missing,
+ * invalid, or given with another format.
+ */
 export function recordFormat(
   format: (typeof RECORD_FORMATS)[number],
   template: string | undefined,
@@ -72,7 +86,9 @@ export function recordFormat(
   }
 }
 
-/** How `read` prints records. */
+/**
+ * The options with which `read` prints records, as plain data that can be sent to a worker thread.
+ */
 export interface PrintJob extends OutputJob {
   readonly kind: 'print'
   readonly format: (typeof RECORD_FORMATS)[number]
@@ -80,7 +96,7 @@ export interface PrintJob extends OutputJob {
   readonly encodings: Encodings
   readonly decoder: DecoderChoice
   readonly isFiltered: boolean
-  /** Each line names its partition. */
+  /** Whether each line names its partition. */
   readonly isLabelled: boolean
 }
 
@@ -94,7 +110,12 @@ export function partitionFormat(job: PrintJob, place: PartitionName): RecordForm
 
 const NEWLINE = 0x0a
 
-/** @param inLoop prints the same as `write` */
+/**
+ * Builds a format that writes one line for each record.
+ *
+ * @param inLoop the same format for the fast path in WebAssembly, which must print exactly what
+ * `write` prints
+ */
 function recordLines(
   write: (out: TextBuffer, view: RecordView) => void,
   inLoop: LoopFormat | undefined,
@@ -131,7 +152,10 @@ function recordLines(
   }
 }
 
-/** Human-readable: `offset  time  key  value  [header=value …]`, after the partition if there is a label. */
+/**
+ * Returns the human-readable format: `offset time key value [header=value …]`, after the partition
+ * if there is a label.
+ */
 export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(label === undefined ? '' : `${escapeLine(label)}  `)
   return recordLines(
@@ -144,7 +168,7 @@ export function textFormat({ encodings, label }: RecordFormatOptions): RecordFor
   )
 }
 
-/** A JSON object a record. */
+/** Returns the format with one JSON object for each record. */
 export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(headOfLines(label))
   return recordLines(
@@ -157,7 +181,7 @@ export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): R
   )
 }
 
-/** kcat's tokens; throws InvalidArgumentError for one that does not exist. */
+/** Returns the format of a kcat template. Throws InvalidArgumentError for an unknown token. */
 export function templateFormat(
   template: string,
   { place, encodings }: RecordFormatOptions,
@@ -170,7 +194,10 @@ export function templateFormat(
   )
 }
 
-/** A JSON object a batch: the fields of its header. */
+/**
+ * Returns the format with one JSON object for each batch, which has the fields of the batch's
+ * header.
+ */
 export function batchFormat({ encodings, label, isFiltered }: RecordFormatOptions): RecordFormat {
   const options = { deep: false, printData: false, encodings }
   const head = headOfLines(label)

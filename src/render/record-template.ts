@@ -16,13 +16,13 @@ import { writeTime } from './record-text.ts'
  * As in kcat a null key or value prints nothing and has the length -1, and a null header value is `NULL`.
  */
 
-/** The place of a record. */
+/** The partition of a record, for the tokens `%t` and `%p`. */
 export interface TemplatePlace {
   readonly topic: string
   readonly partition: number
 }
 
-/** Writes one record after what `out` holds; bytes stay as they are unless their encoding is hex or base64. */
+/** Appends one record to `out`. Bytes stay as they are unless their encoding is hex or base64. */
 export type TemplateWriter = (out: TextBuffer, view: RecordView, place: TemplatePlace) => void
 
 const TOKENS = ['t', 'p', 'o', 'T', 'I', 'k', 'K', 's', 'S', 'R', 'h'] as const
@@ -64,7 +64,7 @@ function writePart(
   }
 }
 
-/** Throws {@link InvalidArgumentError} for a token that does not exist. */
+/** Compiles a template. Throws {@link InvalidArgumentError} for an unknown token. */
 export function compileTemplate(text: string, encodings: Encodings): TemplateWriter {
   const parts = partsOf(text)
   return (out, view, place) => {
@@ -72,7 +72,10 @@ export function compileTemplate(text: string, encodings: Encodings): TemplateWri
   }
 }
 
-/** The same template for the loop, to which the topic and the partition are text. */
+/**
+ * Compiles a template for the fast path in WebAssembly, with the topic and the partition filled in
+ * as literal text.
+ */
 export function loopFormatOf(text: string, { topic, partition }: TemplatePlace): LoopFormat {
   const parts = partsOf(text).flatMap((part): Part[] => {
     if (part === 't' || part === 'p') return [...Buffer.from(part === 't' ? topic : `${partition}`)]

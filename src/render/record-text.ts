@@ -23,7 +23,7 @@ const BETWEEN = '  '
 /** The greatest time a `Date` holds, in milliseconds. */
 const MAX_DATE_MS = 8_640_000_000_000_000
 
-/** Writes one record as a line, without the newline, after what `out` holds. */
+/** Appends one record to `out` as a line, without the newline. */
 export function writeRecordText(out: TextBuffer, view: RecordView, encodings: Encodings): void {
   const { context } = view
   out.int64(view.offset)
@@ -57,7 +57,10 @@ function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): vo
   })
 }
 
-/** Key and value of a record of an internal topic; the type comes first, and metadata have no key. */
+/**
+ * Returns the columns for a decoded record of an internal topic: its type and key, and its value. A
+ * metadata record has no key, so it has one column.
+ */
 export function decodedToText({
   key,
   value,
@@ -116,7 +119,10 @@ function controlToText({ controlType, producerId, producerEpoch }: RecordContext
   return `<${controlType ?? 'control record'}${producer}>`
 }
 
-/** ISO 8601 in UTC; `-` for no time; what no calendar holds stays a number. */
+/**
+ * Appends a timestamp as ISO 8601 in UTC, or `-` for no timestamp. A value beyond the range of a
+ * Date stays a number.
+ */
 export function writeTime(out: TextBuffer, timestamp: number | bigint): void {
   const ms = Number(timestamp)
   if (ms === -1 || Math.abs(ms) > MAX_DATE_MS) {
@@ -135,7 +141,10 @@ export function writeTime(out: TextBuffer, timestamp: number | bigint): void {
   out.bytes(text)
 }
 
-/** Neighbours are often of one second, and formatting a date costs more than the rest of a line. */
+/**
+ * The text of the second that was formatted last. Consecutive records often share their second, and
+ * formatting a date costs more than the rest of a line.
+ */
 let lastSecond = { second: Number.NaN, text: Buffer.alloc(0), fractionAt: 0 }
 
 /** Bytes as text that is safe on a terminal. */
@@ -147,7 +156,7 @@ export function bytesToText(bytes: Buffer | null, encoding: Encoding): string {
 
 const NOT_PLAIN_ASCII = /[^ -[\]-~]/g
 
-/** {@link latin1ToText} of each byte that it changes. */
+/** The escapes of {@link latin1ToText} as a table by byte. */
 const BYTE_ESCAPES = new ByteEscapes((byte) => {
   const text = latin1ToText(Buffer.from([byte]))
   return text.charCodeAt(0) === byte && text.length === 1 ? undefined : text

@@ -95,7 +95,7 @@ function segmentId({
   })
 }
 
-/** A sorted map. */
+/** Formats leader epochs and their offsets as Java prints a sorted map. */
 function epochs(
   entries: readonly { readonly leaderEpoch: number; readonly offset: bigint }[],
 ): string {

@@ -1,3 +1,8 @@
+/**
+ * Renders the plan and the result of a `restore` into a running cluster. A restore may turn a
+ * topic's retention off, so that old records are not deleted at once, and the result then says how
+ * to turn it on again.
+ */
 import { namesText } from '../internal-topics/placement/notes.ts'
 import type {
   ClusterRestore,
@@ -50,7 +55,8 @@ export function restorePlanText(
     ),
     ...layout,
   })
-  // A topic that the cluster has deleted is older than the last run.
+  // The oldest time counts. A topic that the cluster has deleted was last complete before the
+  // mirror's last run.
   const times = mirror?.topics.map((each) => each.lastCompleteTimestamp ?? -1) ?? []
   const [oldest = -1] = times.sort((a, b) => a - b)
   const age =
@@ -69,7 +75,11 @@ function groupPlanText(offsets: readonly RestoredOffset[]): string {
   return moves ? 'commit' : 'there already'
 }
 
-/** @param connection the words with which Kafka's tools reach the cluster */
+/**
+ * Returns the summary of a finished restore, with advice about the topics whose retention is off.
+ *
+ * @param connection the arguments with which Kafka's tools connect to the cluster
+ */
 export function restoredText(
   { topics, offsets, compared }: ClusterRestore,
   connection: readonly string[],
@@ -100,7 +110,12 @@ export function restoredText(
   ].join('\n')
 }
 
-/** @param topics those whose retention would delete records, or would not, or may */
+/**
+ * Returns the advice on turning retention on again.
+ *
+ * @param topics topics in the same situation: their retention would delete restored records, or
+ * would not, or it is unknown
+ */
 function retentionLines(
   topics: readonly RestoredTopic[],
   connection: readonly string[],
@@ -131,6 +146,10 @@ function expiryText(topics: readonly RestoredTopic[]): string {
   return `The former limits${named} would delete ${share} ${plural(all, 'restored record')} at once, so choose higher ones.`
 }
 
+/**
+ * Returns the flags of `kafka-configs.sh` that give a topic its previous retention again, or an
+ * empty string if there are none.
+ */
 function retentionFlags({ retention, hasSourceConfigs }: RestoredTopic): string {
   const added = pairsOf(retention)
   const deleted = Object.keys(retention).filter(

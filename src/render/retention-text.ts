@@ -1,3 +1,7 @@
+/**
+ * Words the `kafka-configs.sh` commands with which the user turns retention on again, after a
+ * command has turned it off so that old records are not deleted at once.
+ */
 import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { hasWindowsShell } from '../base/platform/user.ts'
 import type { FormerRetention } from '../internal-topics/placement/destination-configs.ts'
@@ -8,13 +12,22 @@ const PLACEHOLDERS: Readonly<Record<string, string>> = {
   'retention.bytes': 'BYTES',
 }
 
-/** The flags of `kafka-configs.sh` that set limits, which the user has to fill in. The former ones would delete the records. */
+/**
+ * Returns the flags of `kafka-configs.sh` that set retention limits, with placeholders for the user
+ * to fill in. The previous limits would delete the records.
+ */
 export function placeholderFlags(retention: FormerRetention): string {
   const pairs = Object.keys(retention).map((name) => `${name}=${PLACEHOLDERS[name]}`)
   return `--add-config ${pairs.join()}`
 }
 
-/** What a command prints after it has turned retention off. @param subject the topics in the sentence */
+/**
+ * Returns the text that a command prints after it has turned retention off.
+ *
+ * @param subject the words for the topics in the sentence
+ *
+ * @param topic the topic's name, or a placeholder, in the command
+ */
 export function retentionOffText(
   subject: string,
   topic: string,
@@ -29,7 +42,10 @@ export function retentionOffText(
   ].join('\n')
 }
 
-/** The tool takes one topic at a time. The name of a topic needs no quotes. */
+/**
+ * Returns the shell command that alters the configs of the topics. Kafka's tool takes one topic at
+ * a time, so several need a loop. The name of a topic needs no quotes.
+ */
 export function configsCommand(
   connection: readonly string[],
   topics: readonly string[],

@@ -1,7 +1,11 @@
 import type { StreamResult } from '../operations/stream/send.ts'
 import { formatBytes, formatDuration } from './format.ts'
 
-/** The human-readable result of a stream. @param name of the partition */
+/**
+ * Returns the human-readable result of the `stream` command, which sends a log's raw bytes.
+ *
+ * @param name the name of the partition
+ */
 export function streamText(result: StreamResult, name: string): string {
   const { bytes, seconds, mibPerSecond, method, firstOffset, logEndOffset } = result
   if (bytes === 0) return `Nothing to send: ${name} ends at offset ${logEndOffset}`

@@ -1,3 +1,6 @@
+/**
+ * Draws the tables of all commands, fitted to the terminal's width, with the package cli-table3.
+ */
 import Table from 'cli-table3'
 import stringWidth from 'string-width'
 import { escapeLines } from '../base/text/escape.ts'
@@ -20,22 +23,34 @@ export type Align = 'left' | 'right'
 export interface TableInput {
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
-  /** A column each; the rest are left. Numbers go to the right and are never broken. */
+  /**
+   * The alignment of each column, which defaults to left. Right-aligned columns are for numbers,
+   * and are never wrapped.
+   */
   readonly align?: readonly Align[]
-  /** The columns with names, which are the last to be wrapped; by default the first. */
+  /**
+   * The indexes of the columns that hold names, which are the last to be broken. The default is the
+   * first column.
+   */
   readonly names?: readonly number[]
   /** Leaves out a first cell that repeats the one above it, unless the width is unlimited. */
   readonly omitsRepeats?: boolean
   /** Leaves out a column in which no row has a text. */
   readonly omitsEmpty?: boolean
-  /** Columns to fit into, 80 by default. With Infinity each row is one line that stands by itself. */
+  /**
+   * The width in characters to fit the table into, 80 by default. With Infinity each row is one
+   * self-contained line.
+   */
   readonly width?: number
   readonly color?: boolean
 }
 
 export const GAP = '  '
 const NARROWEST = 8
-/** Room for the longest name of a partition. One huge cell must not pad all other rows. */
+/**
+ * The maximum width to which a column is padded, which is enough for the longest name of a
+ * partition. One huge cell must not pad all other rows.
+ */
 const WIDEST_PADDING = 255
 /** cli-table3 compares each row with all others, so its time grows with the square of the rows. A long table is drawn as several with the same columns. */
 const LINES_AT_ONCE = 32
@@ -59,7 +74,10 @@ const CHARS: Readonly<Record<Table.CharName, string>> = {
   middle: GAP,
 }
 
-/** Rows as text with a line under the head. If they do not fit, the widest texts take several lines; nothing is cut off. */
+/**
+ * Draws a table with a rule under its head. If the rows do not fit, the widest cells are wrapped.
+ * Nothing is cut off.
+ */
 export function renderTable(input: TableInput): string {
   const { head, rows, align = [], names = [0], width = 80, color = false } = input
   const omitsRepeats = input.omitsRepeats === true && width < Infinity
@@ -110,7 +128,10 @@ function withoutRepeats(rows: TableInput['rows']): TableInput['rows'] {
   return rows.map((row, at) => (row[0] === rows[at - 1]?.[0] ? row.with(0, '') : row))
 }
 
-/** The table for tools such as grep. The lines of a cell become a list. */
+/**
+ * Draws the table with one line for each row, for tools such as grep. The lines of a cell are
+ * joined with commas.
+ */
 function lineForEachRow(
   [head = [], ...body]: TableInput['rows'],
   aligns: readonly Align[],
@@ -131,7 +152,10 @@ function rowLines(cells: readonly (readonly string[])[]): string[][] {
   return Array.from({ length }, (_, at) => cells.map((lines) => lines[at] ?? ''))
 }
 
-/** What {@link draw} makes of plain cells. With thousands of rows, cli-table3 would take a quarter of a command's time. */
+/**
+ * Lays out one line as {@link draw} would for plain cells, but faster. With thousands of rows,
+ * cli-table3 would take a quarter of a command's time.
+ */
 function padded(
   cells: readonly string[],
   widths: readonly number[],
@@ -172,10 +196,11 @@ function draw(
 }
 
 /**
- * Takes from left columns until all fit, or none can shrink further. It wraps other texts at their
- * blanks, then narrows a first column of names, then breaks other words, and breaks names last.
- * Within a stage it takes where it breaks the fewest words, then where it wraps the fewest cells,
- * then from the widest.
+ * Returns the width of each column. It narrows left-aligned columns one character at a time, until
+ * the table fits or none can shrink further. The stages are: wrap ordinary text at its spaces,
+ * narrow a first column of names, break the words of ordinary text, and finally break other names.
+ * Within a stage it chooses the column where it breaks the fewest words, then where it wraps the
+ * fewest cells, and then the widest.
  */
 function fit(
   cells: readonly (readonly string[])[],
@@ -223,7 +248,10 @@ function widestWord(text: string): number {
   return largestOf(text.split(/\s+/).map(widthOf))
 }
 
-/** Lines of at most `width`. A wider text is broken at blanks, and inside a word that is longer, and loses its colours. */
+/**
+ * Splits a cell into lines of at most `width`. A wider text is broken at spaces, and inside any
+ * word that is too long, and loses its colours.
+ */
 export function cellLines(text: string, width: number): string[] {
   if (widthOf(text) <= width) return text.split('\n')
   return withoutStyles(text)
@@ -241,7 +269,10 @@ export function cellLines(text: string, width: number): string[] {
     })
 }
 
-/** It measures with the package that cli-table3 uses, which cuts off a cell that it finds wider than its column. */
+/**
+ * Returns the width of a text's widest line on a terminal. It must measure with the same package as
+ * cli-table3, which cuts off a cell that it finds wider than its column.
+ */
 export function widthOf(text: string): number {
   if (isPlain(text)) return text.length
   return largestOf(
@@ -251,7 +282,10 @@ export function widthOf(text: string): number {
   )
 }
 
-/** Of a long table they are more than `Math.max` takes. */
+/**
+ * Returns the largest of the widths, or 0. A long table has more of them than `Math.max` accepts as
+ * arguments.
+ */
 export function largestOf(widths: readonly number[]): number {
   return widths.reduce((largest, width) => Math.max(largest, width), 0)
 }

@@ -1,18 +1,22 @@
 import { checksumImplementation } from '../base/bytes/checksum.ts'
 
-/** Which commands start with the code that V8 compiled in an earlier run. */
+/**
+ * The state of V8's code cache, in which a command stores its compiled code so that it starts
+ * faster the next time.
+ */
 export interface CodeStatus {
   /** The commands whose stored code fits this build, this Node and its flags. */
   readonly commands: readonly string[]
-  /** Whether the other commands will store theirs. */
+  /** Whether the other commands can store their code. */
   readonly canStore: boolean
 }
 
 /**
- * The line that `bin/run.js` prints, which code computes checksums on this machine, where the pages are that help and errors name,
- * and which commands start with stored code.
+ * Returns the verbose version text: the version line that `bin/run.js` prints, the CRC-32C
+ * implementation in use, the directory of the documentation, and the commands that start with
+ * cached code.
  *
- * @param root directory of the package, with a slash at its end
+ * @param packageDir the directory of the package, with a slash at its end
  */
 export function verboseVersion(
   { name, version }: { name: string; version: string },

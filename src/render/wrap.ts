@@ -1,22 +1,32 @@
 import { escapeLine } from '../base/text/escape.ts'
 
-/** An absolute path in which directories have blanks, up to three in a name. Names with a slash that follow another path look the same. */
+/**
+ * Matches an absolute path whose directory names contain spaces, up to three in a name. It also
+ * matches a path that is followed closely by another name with a slash, which looks the same.
+ */
 const PATH = /["(]?\/\S*(?:(?<![:;,)"])(?: [^\s/:;,)"]+){1,4}\/\S*)+/
-/** A command that a message names: its first line alone may do something else. */
+/**
+ * Matches a quoted command in a message. It must not be broken, because its first line alone may do
+ * something else if it is pasted.
+ */
 const COMMAND = /"(?:\w+ -dc [^"|]+\| )?kafkats (?: "[^"]*"|[^"])*"\S*/
-/** A word, with all that a shell takes in quotes. */
+/** Matches a word, including any part in a shell's single quotes. */
 const WORD = /(?:(?<![^\s"('])'[^']*'|\S)+/
 const UNBROKEN = new RegExp(`(?:^ +)?(?:${COMMAND.source}|${PATH.source}|${WORD.source})`, 'g')
 
-/** A hint as it is printed. Lines after the first are commands of a shell, which must not be broken. */
+/**
+ * Formats a hint for printing. Only its first line is wrapped, because the following lines are
+ * shell commands.
+ */
 export function wrapHint(hint: string, width: number): string {
   const [first = '', ...commands] = hint.split('\n')
   return [wrap(`Hint: ${first}`, width), ...commands.map(escapeLine)].join('\n')
 }
 
 /**
- * Breaks `text` at blanks into lines of at most `width`. Paths, commands and longer words stay whole, so that they can be copied.
- * A line end in the text belongs to a name, and is escaped like other control characters.
+ * Breaks `text` at spaces into lines of at most `width`. Paths, commands and longer words stay
+ * whole, so that they can be copied. A newline in the text can only be part of a name, and is
+ * escaped like other control characters.
  */
 export function wrap(text: string, width: number): string {
   const lines: string[] = []

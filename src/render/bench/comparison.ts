@@ -10,7 +10,10 @@ import { formatMibRate, formatMs, nameWith, roomFor, TELLING, type TableOptions 
 
 const SIZES = ['size', 'recordSize', 'segmentSize', 'warmUpBytes']
 
-/** Two files, run by run: throughput with bars in which A is half of the width, then latencies, then notes. */
+/**
+ * Compares two files of benchmark results, A and B, run by run: throughput, then latencies, then
+ * notes. A bar shows the throughput of B, on a scale in which A is half of the width.
+ */
 export function renderComparison(files: BenchComparisons, options: TableOptions): string {
   const pairs = files.pairs.map((pair) => ({ ...pair, name: nameWith(pair, TELLING) }))
   const barWidth = roomFor(
@@ -57,7 +60,10 @@ function ratioText(speedup: number, isVague: boolean): string {
   return `${isVague ? '~ ' : ''}${speedup.toFixed(2)} ×`
 }
 
-/** What makes a comparison less than it seems, a line each. */
+/**
+ * Returns the caveats of a comparison, one a line: noise, differing settings or machines, and runs
+ * that only one file has.
+ */
 export function comparisonNotes(files: BenchComparisons): readonly string[] {
   const { pairs, onlyA, onlyB } = files
   const texts = pairs.map((pair) => pair.differences.map(differenceText))

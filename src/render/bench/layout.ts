@@ -1,3 +1,4 @@
+/** Names and number formats that the tables of the `bench` commands share. */
 import type { BenchConfig, BenchPlace } from '../../operations/bench/result.ts'
 import { isInMemory } from '../../storage/index.ts'
 import { formatCount } from '../format.ts'
@@ -8,13 +9,19 @@ export interface TableOptions {
   readonly color: boolean
 }
 
-/** A benchmark and its settings; those of a file that was read may have any fields. */
+/**
+ * A benchmark and its settings. The settings of a result that was read from a file may have any
+ * fields.
+ */
 export interface NamedBench {
   readonly bench: string
   readonly config: BenchConfig | Readonly<Record<string, unknown>>
 }
 
-/** The settings that distinguish one run from another, in this order. */
+/**
+ * The settings that distinguish one run from another, in the order in which a run's name lists
+ * them.
+ */
 export const TELLING = [
   'from',
   'compression',
@@ -28,13 +35,16 @@ export const TELLING = [
 const MAX_BAR = 20
 const MIN_BAR = 8
 
-/** A setting by its name. */
+/** Returns the value of one of a run's settings. */
 export function fieldOf(run: Pick<NamedBench, 'config'>, key: string): unknown {
   const fields: Readonly<Record<string, unknown>> = { ...run.config }
   return fields[key]
 }
 
-/** `write batches, lz4, fsync never`, with the fields of `keys` that the run has. */
+/**
+ * Returns a name for a run, such as `write batches, lz4, fsync never`, from those of the settings
+ * `keys` that the run has.
+ */
 export function nameWith(run: NamedBench, keys: readonly string[]): string {
   const parts = keys.flatMap((key) => {
     const value = fieldOf(run, key)
@@ -45,20 +55,25 @@ export function nameWith(run: NamedBench, keys: readonly string[]): string {
   return [run.bench, parts.join(', ')].filter((part) => part !== '').join(' ')
 }
 
-/** `Directory: /tmp (tmpfs, in memory)` */
+/**
+ * Returns the line that says where a benchmark ran, such as `Directory: /tmp (tmpfs, in memory)`.
+ */
 export function placeText({ directory, fileSystem }: BenchPlace): string {
   const type = isInMemory(fileSystem) ? `${fileSystem}, in memory` : fileSystem
   return `Directory: ${directory}${fileSystem === 'unknown' ? '' : ` (${type})`}`
 }
 
-/** Columns that are left for a bar beside these texts. */
+/**
+ * Returns the width that is left for a bar beside these columns, between {@link MIN_BAR} and
+ * {@link MAX_BAR}.
+ */
 export function roomFor(columns: readonly (readonly string[])[], width: number): number {
   const taken = columns.map((texts) => Math.max(...texts.map((text) => text.length)) + 2)
   const left = width - taken.reduce((sum, each) => sum + each, 0)
   return Math.max(MIN_BAR, Math.min(MAX_BAR, left))
 }
 
-/** At most four digits. */
+/** Formats milliseconds with fewer decimals the larger the value is. */
 export function formatMs(ms: number): string {
   return ms >= 100
     ? ms.toFixed(0)

@@ -1,13 +1,20 @@
+/**
+ * Words the notes that `bench` prints about its settings and results. A mode is one combination of
+ * settings, and it is measured in one or more rounds.
+ */
 import type { BenchMode, BenchResult } from '../../operations/bench/result.ts'
 import { readyKeyCountOf, valueCountOf } from '../../operations/bench/workload.ts'
 import { formatDuration, plural } from '../format.ts'
 import { formatRecordRate, nameWith, TELLING } from './layout.ts'
 
 const LONG_ROUND_MS = 30_000
-/** A round ends after its last batch was due, so it always stays a little below the fixed rate. */
+/**
+ * The share of the requested rate at which that rate counts as reached. A round ends after its last
+ * batch was due, so it always stays a little below the rate.
+ */
 const REACHED_SHARE = 0.95
 
-/** What the user should know before a mode is measured. */
+/** Returns the caveats that are printed before a mode is measured. */
 export function modeNotes(mode: BenchMode): readonly string[] {
   const { size, recordSize, recordsPerBatch, compression, payload, throughput = Infinity } = mode
   const notes: string[] = []
@@ -32,7 +39,10 @@ export function modeNotes(mode: BenchMode): readonly string[] {
   return notes
 }
 
-/** Why a mode does not show what the levels of `--compression-level` cost. */
+/**
+ * Returns a note if a mode cannot show the cost of `--compression-level`. Call it only if that flag
+ * was given.
+ */
 export function levelNotes({ compression, compressionLevel, from }: BenchMode): readonly string[] {
   if (compressionLevel !== undefined) {
     return from === 'batches'
@@ -48,7 +58,7 @@ export function levelNotes({ compression, compressionLevel, from }: BenchMode): 
   return [`--compression-level has no effect with --compression ${compression}; ${reason}`]
 }
 
-/** Where a run has not had the load that was asked for. */
+/** Returns a note for each way in which a run did not have the requested load. */
 export function resultNotes(run: BenchResult): readonly string[] {
   const { throughput = 0, partitions = 1, keys = 0 } = run.config
   const notes: string[] = []

@@ -3,7 +3,10 @@ import type { BenchResult } from '../../operations/bench/result.ts'
 import { formatBytes, renderTable } from '../table.ts'
 import { nameWith, type TableOptions } from './layout.ts'
 
-/** What a replayed log takes now, and would take with each codec. There is no table without a log. */
+/**
+ * Returns the table of how many bytes a replayed log takes now, and would take with each codec. The
+ * list is empty if the benchmark did not replay a log.
+ */
 export function storedTables(runs: readonly BenchResult[], options: TableOptions): string[] {
   const log = runs[0]?.log
   if (log === undefined) return []

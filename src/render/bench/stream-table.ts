@@ -7,7 +7,10 @@ import { placeText } from './layout.ts'
 const TELLING = ['method', 'to', 'reader', 'compression'] as const
 const BAR_WIDTH = 16
 
-/** Runs side by side: throughput with bars of one scale, what a GiB costs, and what the event loop feels of it. */
+/**
+ * Renders the runs of a streaming benchmark side by side: throughput with bars of one scale, CPU
+ * time per GiB, and the longest delay of the event loop.
+ */
 export function renderStreamBenches(
   runs: readonly StreamBenchResult[],
   options: { readonly width: number; readonly color: boolean },

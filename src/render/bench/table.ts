@@ -20,7 +20,10 @@ import { storedTables } from './stored-table.ts'
 const RIGHT = 'right' as const
 const LEFT = 'left' as const
 
-/** One run takes three lines. Several stand side by side, with bars of one scale. Openings always have a table of their times. */
+/**
+ * Renders the results of `bench`. A single run takes three lines. Several runs are shown in tables,
+ * with bars of one scale. Benchmarks of opening a log always get a table of their times.
+ */
 export function renderBenches(runs: readonly BenchResult[], options: TableOptions): string {
   const [first] = runs
   if (first === undefined) return ''
@@ -30,7 +33,8 @@ export function renderBenches(runs: readonly BenchResult[], options: TableOption
   const differing = TELLING.filter((key) => new Set(runs.map((run) => fieldOf(run, key))).size > 1)
   const named = runs.map((run) => ({ ...run, name: nameWith(run, differing) }))
   const same = TELLING.filter((key) => !differing.includes(key))
-  // By the bytes of the log, the codec that compresses best would look slowest.
+  // If codecs are compared, rates count uncompressed bytes. Measured in bytes of the log, the codec
+  // that compresses best would look slowest.
   const countsValues = differing.includes('compression') || differing.includes('compressionLevel')
   const tables = runs.every((run) => run.bench === 'open')
     ? [openingTable(named, options)]
@@ -71,14 +75,19 @@ function keysAndHeaders({ config: { keys, headers } }: BenchResult): string[] {
   ]
 }
 
-/** What {@link ratioOf} counts. */
+/**
+ * Returns the word for the bytes that {@link ratioOf} counts: whole records, or only their values.
+ */
 function countedIn(runs: readonly BenchResult[]): string {
   return runs.some((run) => run.log !== undefined || keysAndHeaders(run).length > 0)
     ? 'records'
     : 'values'
 }
 
-/** The bytes of the keys, values and headers for each byte of the log. */
+/**
+ * Returns the compression ratio: the bytes of the keys, values and headers for each byte of the
+ * log.
+ */
 function ratioOf({ payloadBytes, records, bytes, config }: BenchResult): number {
   const besideValue = keyBytesOf(config.keys) + (config.headerBytes ?? 0)
   return ((payloadBytes ?? records * config.recordSize) + records * besideValue) / bytes
@@ -148,7 +157,10 @@ function ratioTables(runs: readonly NamedRun[], options: TableOptions): string[]
   return [renderTable({ ...options, head, align: [LEFT, RIGHT, RIGHT, RIGHT], rows })]
 }
 
-/** Openings are few, so their higher percentiles would all be the slowest one. */
+/**
+ * Returns the table for benchmarks of opening a log. It has no p99, because openings are few, so
+ * the higher percentiles would all be the slowest one.
+ */
 function openingTable(runs: readonly NamedRun[], options: TableOptions): string {
   const slowest = Math.max(...runs.map((run) => run.latencyMs.p50))
   const times = runs.map(({ latencyMs: { p50, p95, max } }) => [p50, p95, max].map(formatMs))
@@ -216,7 +228,10 @@ function headline(
   return paint('dim', lines.join('\n'), color)
 }
 
-/** The slowest and the fastest round; undefined if there were not two. */
+/**
+ * Returns the rates of the slowest and the fastest round, or undefined if there were fewer than two
+ * rounds.
+ */
 function spreadOf(run: {
   readonly rounds?: readonly number[] | undefined
 }): readonly [number, number] | undefined {

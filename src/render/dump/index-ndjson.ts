@@ -4,8 +4,10 @@ import type { IndexProblem } from '../../operations/verify/indexes.ts'
 import { problemsByEntry } from './index-text.ts'
 
 /**
- * A line of JSON for each entry in use: `file`, `index` (offset, time or txn), `entry` (its number), its fields, and after
- * a check `valid` and, if that is false, `problems`. A line without `entry` is about the file, one without `index` about the log.
+ * Renders the result of `dump-index` as one line of JSON for each index entry in use. A line has
+ * `file`, `index` (offset, time or txn), `entry` (its number) and the entry's fields. After a check
+ * it also has `valid` and, if that is false, `problems`. A line without `entry` is about the index
+ * file, and one without `index` is about the log.
  */
 export function* indexNdjson({
   indexes,

@@ -7,7 +7,7 @@ import type { IndexRow } from '../../operations/dump/index-rows.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
 export interface IndexTextOptions {
-  /** Columns to draw the log in. */
+  /** The width in characters of the picture of the log, including its labels. */
   readonly width: number
 }
 
@@ -19,8 +19,9 @@ const NAMES: Readonly<Record<IndexType, string>> = {
 const LABEL_WIDTH = 14
 
 /**
- * The indexes of a segment in human-readable form: what each holds, a picture of where its entries point into the log, and the
- * entries side by side by offset, with what a check found wrong below them. In pieces, each ending with a newline.
+ * Renders the result of `dump-index` for one segment: a summary of each index, a picture of where
+ * its entries point into the log, and the entries side by side by offset, each followed by the
+ * problems that a check found. Every yielded string ends with a newline.
  */
 export function* indexText(
   dump: IndexDump,
@@ -119,7 +120,10 @@ function cellsOf({ offset, position, time, txn }: IndexRow): string[] {
   ]
 }
 
-/** `type n` to what is wrong with that entry. */
+/**
+ * The problems of each index entry, by a key of the index type and the entry's number, such as
+ * `offset 3`.
+ */
 export type ProblemsByEntry = ReadonlyMap<string, readonly IndexProblem[]>
 
 export function problemsByEntry(check: IndexCheck | undefined): ProblemsByEntry {
@@ -164,11 +168,11 @@ function* verdict(check: IndexCheck): Generator<string, void, void> {
 /** The last line of a check of several segments, so that the verdict of the last one is not taken for that of all. */
 export function checkTotalText(total: {
   readonly segments: number
-  /** How many of them have problems. */
+  /** The number of segments that have problems. */
   readonly damaged: number
   readonly entries: number
   readonly problems: number
-  /** Segments and paths that could not be read. */
+  /** The number of segments and paths that could not be read. */
   readonly failures: number
 }): string {
   const { segments, damaged, entries, problems, failures } = total

@@ -31,8 +31,10 @@ import { javaUtf8 } from '../../operations/dump/java-utf8.ts'
 import { remoteLogText } from '../remote-log-text.ts'
 
 /**
- * What kafka-dump-log.sh of Kafka 4.1 prints on standard output, line for line, but for the stray `}` after the crc of
- * a magic 0 or 1 record, or with `options.release` what that of a release prints. Files that Kafka's tool passes over (checkpoints, `partition.metadata`) are printed alike.
+ * The format of `dump` that matches the standard output of Kafka's kafka-dump-log.sh line for line.
+ * By default it follows Kafka 4.1, except for the stray `}` after the crc of a magic 0 or 1 record.
+ * With `options.release` it follows that release exactly. Files that Kafka's tool skips, such as
+ * checkpoints and `partition.metadata`, are printed in the same style.
  *
  * Kafka: kafka/tools/DumpLogSegments.scala
  */
@@ -98,7 +100,7 @@ function batchLine({ batch, position, valid }: DumpedBatch): string {
   )
 }
 
-/** Lines are written together from this many bytes on. */
+/** The number of bytes of lines that are collected before they are yielded. */
 const PIECE_BYTES = 64 * 1024
 const NEWLINE = 0x0a
 
@@ -185,7 +187,10 @@ function writeRecordMetadata(
   }
 }
 
-/** As the decoders of Kafka's tool, which print text for what they cannot read. */
+/**
+ * Returns the text of a record of an internal topic as the decoders of Kafka's tool print it,
+ * including their messages for records that they cannot read.
+ */
 function decodedText(
   record: LogRecord,
   decoder: InternalDecoder,
@@ -239,7 +244,7 @@ function framedText({ type, version, data, value }: DecodedMessage): string {
   return `{"type":"${name}","version":${version},"data":${data}}`
 }
 
-/** What Java's decoder makes of bytes; those that are UTF-8 it leaves as they are. */
+/** Appends bytes as Java decodes them from UTF-8. Valid UTF-8 is copied unchanged. */
 function writeJavaUtf8(out: TextBuffer, bytes: Buffer): void {
   const isText = isUtf8(bytes)
   if (bytes.length >= LARGE_BYTES) out.large(isText ? [bytes] : textPieces(bytes, javaUtf8))
@@ -252,7 +257,10 @@ interface MessageCheck {
   readonly isValid: boolean
 }
 
-/** The checksums of a message of magic 0 or 1, or of those it wraps, in the order of its records. */
+/**
+ * Yields the checksum of a message of magic 0 or 1, or those of the messages that it wraps, in the
+ * order of its records.
+ */
 function* messageChecks(batch: LegacyBatch): Generator<MessageCheck, undefined, void> {
   if (!batch.isCompressed) {
     yield { crc: batch.crc, isValid: batch.isValid() }
@@ -325,7 +333,12 @@ function entryLine(entry: DumpEntry, release: DumpRules | undefined): string {
   }
 }
 
-/** @param hasBlank without a batch the line ends with a blank, as that of Kafka up to 4.2 */
+/**
+ * Returns the line for one producer of a snapshot.
+ *
+ * @param hasBlank whether the line of a producer without a batch ends with a space, as it does up
+ * to Kafka 4.2
+ */
 function producerLine(entry: ProducerSnapshotEntry, hasBlank: boolean): string {
   const { currentTxnFirstOffset: txn } = entry
   const head =

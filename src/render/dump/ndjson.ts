@@ -12,8 +12,9 @@ import { writeRecordJson } from '../../sources/read/record-json.ts'
 import { type NextView, viewsOfRecords } from '../../sources/read/record-view.ts'
 
 /**
- * A line of JSON for each batch or entry. Batches have Kafka's field names; those of magic 0 and 1 have no `count` and no
- * producer fields. int64 values have all their digits.
+ * The NDJSON format of `dump`, with one line for each batch or entry. Batches have Kafka's field
+ * names, and those of magic 0 and 1 have no `count` and no producer fields. int64 values have all
+ * their digits.
  */
 export const ndjsonFormat: DumpFormat = {
   begin: () => '',
@@ -21,6 +22,8 @@ export const ndjsonFormat: DumpFormat = {
   *batch(item, target, options) {
     const fields = batchFields(item, target)
     const { unproven } = item
+    // A batch with a wrong checksum lists its records only if the dump has decoded it as
+    // `unproven`.
     const shown = unproven ?? (item.valid ? item.batch : undefined)
     if (!options.deep || shown === undefined) {
       yield `${fields}}\n`
@@ -63,7 +66,10 @@ function batchFields({ batch, position, valid }: DumpedBatch, target: DumpTarget
   )
 }
 
-/** Without decompressing what is damaged. */
+/**
+ * Returns the base offset of a damaged batch without decompressing it. The header of magic 0 or 1
+ * has only the last offset.
+ */
 function headerBaseOffset(batch: Batch): bigint {
   return batch.magic >= 2 ? batch.baseOffset : batch.lastOffset
 }
@@ -75,7 +81,7 @@ function writeRecords(out: TextBuffer, next: NextView, { encodings }: DumpFormat
   }
 }
 
-/** The fields of an entry, each after a comma. */
+/** Returns the JSON fields of an entry, each with a leading comma. */
 export function entryFields(entry: DumpEntry): string {
   switch (entry.kind) {
     case 'offset':
