@@ -1,20 +1,29 @@
 import type { Steps } from '../base/concurrency/steps.ts'
 import { isOfCluster } from './refusal.ts'
 
-/** How items become a request. */
+/** The rules by which a {@link RequestBatcher} combines items into requests. */
 export interface BatchingRules<Item, Answer> {
   /** Sends one request. */
   readonly send: (brokerId: number, items: readonly Item[]) => Promise<Answer>
-  /** What an answer names an item by. A request has each key once. */
+  /**
+   * Returns the key by which a response identifies an item, such as its partition. A request holds
+   * at most one item of each key.
+   */
   readonly keyOf: (item: Item) => string | bigint
   readonly sizeOf: (item: Item) => number
-  /** Of one request. A larger item goes alone. */
+  /**
+   * The maximum total size of the items of one request, in the unit of `sizeOf`. A larger item is
+   * sent alone.
+   */
   readonly maxSize: number
-  /** An answer wakes many senders: each goes on when it is its turn. */
+  /**
+   * A scheduler through which the callers of `send` are resumed, so that a response for many items
+   * does not resume them all at once.
+   */
   readonly lane?: { readonly defer: (work: () => void) => void }
-  /** How many requests may be on their way to one broker; one by default. */
+  /** The maximum number of requests in flight to one broker; one by default. */
   readonly maxInFlight?: number
-  /** Is awaited before each request, so that more items can join it. */
+  /** A delay that is awaited before each request, so that more items can join it. */
   readonly gather?: () => Promise<void>
 }
 
@@ -25,16 +34,20 @@ interface Waiting<Item, Answer> {
   readonly reject: (error: unknown) => void
 }
 
-/** The items for one broker, and how many loops send them. */
+/** The unsent items for one broker, and the number of send loops that are running for it. */
 interface Queue<Item, Answer> {
   readonly waiting: Set<Waiting<Item, Answer>>
   loops: number
 }
 
-/** What is to be sent to each broker. While a request is on its way, items gather for the next one. Those of one key keep their order. */
+/**
+ * Combines items, such as the fetches or batches of single partitions, into one request for each
+ * broker. While a request is in flight, new items collect for the next one. Items with the same key
+ * keep their order.
+ */
 export class RequestBatcher<Item, Answer> {
   readonly #rules: BatchingRules<Item, Answer>
-  /** By the brokers that are being asked. */
+  /** The queue of each broker that has unsent items or a request in flight, keyed by broker id. */
   readonly #queues = new Map<number, Queue<Item, Answer>>()
 
   constructor(rules: BatchingRules<Item, Answer>) {
@@ -42,8 +55,10 @@ export class RequestBatcher<Item, Answer> {
   }
 
   /**
-   * @returns the answer to the whole request that had the item; undefined if that has none, or one that it waited for. So nobody
-   * waits twice for a silent broker. Undefined also if it is withdrawn.
+   * Queues an item for a broker.
+   * @returns the response to the whole request that carried the item. The result is undefined if
+   * the item was withdrawn, or if the broker refused or did not answer that request or one that the
+   * item was queued behind. No caller therefore waits twice for a silent broker.
    */
   send(brokerId: number, item: Item): Promise<Answer | undefined> {
     return new Promise((resolve, reject) => {
@@ -55,11 +70,14 @@ export class RequestBatcher<Item, Answer> {
     })
   }
 
-  /** Takes back items that have not been sent. Those on their way still wait for their answer. */
+  /**
+   * Removes the unwanted items that have not been sent. Items in flight still wait for their
+   * response.
+   */
   *withdraw(isUnwanted: (brokerId: number, item: Item) => boolean): Steps<void> {
     for (const [brokerId, { waiting }] of [...this.#queues]) {
       for (const each of [...waiting]) {
-        // It may have been sent since the last step.
+        // The item may have been sent since the last step.
         if (isUnwanted(brokerId, each.item) && waiting.delete(each)) {
           this.#defer(() => each.resolve(undefined))
         }

@@ -5,11 +5,15 @@ import type { ClientSettings, GivenSettings } from './client-settings.ts'
 /** Kafka's defaults of `default.api.timeout.ms` and `request.timeout.ms`. */
 const RETRY_TIMEOUT_MS = 60_000
 const REQUEST_TIMEOUT_MS = 30_000
-/** Kafka's clients wait five minutes, but someone watches this output, and the request names only one topic. */
+/**
+ * The default interval for refreshing a topic's metadata. Kafka's clients wait five minutes, but a
+ * user watches this output, and the request names only one topic.
+ */
 const METADATA_MAX_AGE_MS = 5000
 
 /**
- * The flags, then the file that they name, then the defaults.
+ * Resolves the client's settings. Flags take precedence over the properties file that they name,
+ * and that over the defaults.
  * @throws InvalidConfigError, InvalidArgumentError for a file that cannot be used
  */
 export async function resolveSettings(given: GivenSettings): Promise<ClientSettings> {

@@ -1,3 +1,7 @@
+/**
+ * The admin requests for one topic of a running cluster: creating it, and describing and changing
+ * its configs.
+ */
 import { Retries } from '../base/concurrency/retries.ts'
 import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { BrokerRefusedError } from '../base/errors.ts'
@@ -17,7 +21,10 @@ import { clusterError, refusal, unlessRefused } from './refusal.ts'
 
 export interface NewTopic {
   readonly name: string
-  /** The cluster's default if it is undefined, like the replication factor. */
+  /**
+   * The partition count. If it or the replication factor is undefined, the cluster's default
+   * applies.
+   */
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
   readonly configs: ConfigProperties
@@ -30,24 +37,33 @@ export interface TopicConfigs {
   readonly own: ConfigProperties
 }
 
-/** A Kafka before 2.4 tells none of this, nor does any to a user who may not describe configs. */
+/**
+ * The description of a topic in the CreateTopics response. A Kafka before 2.4 returns none of it,
+ * nor does any Kafka to a user who may not describe configs. The configs are then empty, and a
+ * number that the request did not give is null.
+ */
 export interface CreatedTopic extends TopicConfigs {
   readonly partitions: number | null
   readonly replicationFactor: number | null
 }
 
-/** The values to set, and null for those to remove. */
+/** The config values to set, with null for each config to remove. */
 export type ConfigChanges = Readonly<Record<string, string | null>>
 
 interface AdminOptions {
-  /** The cluster checks the request, and changes nothing. */
+  /** Whether the cluster only validates the request, and changes nothing. */
   readonly validateOnly?: boolean
 }
 
+/** The partition count or replication factor with which CreateTopics asks for the default. */
 const CLUSTER_DEFAULT = -1
+/** The operations of IncrementalAlterConfigs. */
 const SET = 0
 const DELETE = 1
-/** A change that no leader shows counts as ignored after the time for retries, but within these bounds. */
+/**
+ * The bounds of the wait for a config change, which otherwise lasts for the retry timeout. A change
+ * that no leader shows by then counts as ignored.
+ */
 const ARRIVAL_MS = { min: 1000, max: 10_000 }
 
 /**
@@ -85,7 +101,7 @@ export async function createTopic(
   return created
 }
 
-/** Throws BrokerRefusedError with the cluster's reason. */
+/** Sets or removes configs of a topic. Throws BrokerRefusedError with the cluster's reason. */
 export async function alterTopicConfigs(
   cluster: Cluster,
   topic: string,
@@ -112,7 +128,10 @@ export async function alterTopicConfigs(
   })
 }
 
-/** False for a Kafka before 2.3, and for a service that sets configs only when it creates a topic. */
+/**
+ * Whether the cluster serves IncrementalAlterConfigs. A Kafka before 2.3 does not, nor does a
+ * service that sets configs only when it creates a topic.
+ */
 export function canAlterConfigs(cluster: Cluster): Promise<boolean> {
   return cluster.retrying(async () => {
     const { controllerId = -1 } = await cluster.sendToAny(METADATA, metadataRequest([]))
@@ -141,12 +160,15 @@ export async function createsForProducers(cluster: Cluster): Promise<boolean | u
   return value === undefined ? undefined : value !== 'false'
 }
 
-/** Asks any broker. Throws BrokerRefusedError. */
+/** Asks any broker for a topic's configs, with retries. Throws BrokerRefusedError. */
 export function describeTopicConfigs(cluster: Cluster, topic: string): Promise<TopicConfigs> {
   return cluster.retrying(() => describeOnce(cluster, topic))
 }
 
-/** Undefined if the cluster refuses for good, so that they are unknown. Throws an error that another attempt might not meet. */
+/**
+ * Returns a topic's configs, or undefined if the cluster refuses with an error that is not
+ * retriable. Throws a retriable error that outlasts the retries.
+ */
 export function configsIfDescribed(
   cluster: Cluster,
   topic: string,
@@ -157,7 +179,10 @@ export function configsIfDescribed(
   })
 }
 
-/** One attempt, for a caller that can do without the configs. Undefined after any failure of the cluster. */
+/**
+ * Asks once for a topic's configs, for a caller that can do without them. Returns undefined after
+ * any failure of the cluster.
+ */
 export function configsIfAtHand(
   cluster: Cluster,
   topic: string,
@@ -166,9 +191,10 @@ export function configsIfAtHand(
 }
 
 /**
- * Waits until the leaders of a topic have changed configs, which they learn after the controller has answered. A change arrives as a
- * whole, so one new value shows it, even if the cluster has clamped or ignored the others.
- * @returns what the leaders describe in the end
+ * Waits until the leaders of a topic have applied a config change, which they learn after the
+ * controller has answered. A change arrives as a whole, so one new value proves it, even if the
+ * cluster has clamped or ignored the others.
+ * @returns the configs that the leaders describe in the end
  */
 export async function awaitTopicConfigs(
   cluster: Cluster,
@@ -225,7 +251,11 @@ function configsIn(all: readonly CreatableTopicConfigs[]): TopicConfigs {
   }
 }
 
-/** @param operation the ACL that the request needs */
+/**
+ * Throws BrokerRefusedError unless the result is a success.
+ * @param what the start of the error message
+ * @param operation the ACL operation that the request needs
+ */
 function ensureAccepted(
   result:
     | { readonly errorCode: number; readonly errorMessage?: string | null | undefined }

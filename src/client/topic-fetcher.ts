@@ -15,57 +15,81 @@ import type { TopicPartition } from './topic-partition.ts'
 
 export type Isolation = 'read_uncommitted' | 'read_committed'
 
-/** The partitions of one request share so many bytes. */
+/** The size limit of one fetch response, which its partitions share. */
 const FETCH_BYTES = 4 * 1024 * 1024
-/** The partitions that are read at once share so many bytes for a response each. They mostly ask one at a time. */
+/**
+ * The memory budget for the buffered responses of all partitions that are being read at once. They
+ * mostly fetch one at a time.
+ */
 const HELD_BYTES = 16 * 1024 * 1024
-/** A share holds a batch of a producer's default size. A larger batch comes when its partition is the first of a request. */
+/**
+ * The smallest fetch size of a partition, which holds a batch of a producer's default size. A
+ * larger batch is returned when its partition is the first of a request.
+ */
 const MIN_SHARE_BYTES = 32 * 1024
 const WAIT_MS = 500
-/** How long a quota may hold back all records. */
+/** How long a fetch is repeated while a quota leaves every response empty. */
 const THROTTLED_MS = 60_000
-/** The version of Fetch from which a leader compares epochs. Kafka 2.7 has it. */
+/** The first version of Fetch (Kafka 2.7) in which a leader validates the last fetched epoch. */
 const EPOCHS_VERSION = 12
 
 /** Where a fetch of a partition begins. */
 export interface FetchStart {
   readonly offset: bigint
-  /** The leader epoch of the record before it, if that is known. */
+  /** The leader epoch of the record before `offset`, if it is known. */
   readonly lastEpoch?: number | undefined
-  /** The epoch of the leader that last accepted the position. Any other leader is asked whether its log differs before it. */
+  /**
+   * The epoch of the leader that last accepted the position. Any other leader is asked whether its
+   * log diverges before `offset`.
+   */
   readonly agreedEpoch?: number | undefined
-  /** Each partition of the request may return at least so many bytes, while the response has room. */
+  /**
+   * A lower bound for `partitionMaxBytes` of every partition in the request that carries this
+   * fetch.
+   */
   readonly leastBytes?: number
 }
 
 export interface Fetched {
-  /** Batches as the log holds them; the first may begin before the offset, and the last may be incomplete. */
+  /**
+   * The partition's response, with batches as the log stores them. The first may begin before the
+   * offset, and the last may be incomplete.
+   */
   readonly data: PartitionData
   readonly leaderEpoch: number
-  /** Another partition had its records first, so that the size limits may have left no room for a whole batch. */
+  /**
+   * Whether another partition's records came first in the response, so that the size limits may
+   * have left no room for a whole batch.
+   */
   readonly mayBeCut: boolean
-  /** The offsets that the leader has, if it calls the position out of range. */
+  /**
+   * The leader's offset range, which is present only if the leader returned OFFSET_OUT_OF_RANGE.
+   */
   readonly outside?: LeaderRange
 }
 
+/** One partition's fetch, which waits to be sent in a request to its leader. */
 interface Wish extends FetchStart {
   readonly from: TopicPartition
   readonly leaderEpoch: number
 }
 
 /**
- * Fetches partitions as a consumer does: one request at a time goes to each broker, for all
- * partitions that want records of it.
+ * Fetches partitions as a consumer does. Each broker has one request in flight, which combines all
+ * partitions that want records from it.
  */
 export class TopicFetcher {
   readonly isolation: Isolation
-  /** Is called when a reader has a response to take. */
+  /** A callback that a reader calls when its response has arrived. */
   readonly onArrival: () => void
-  /** Those that hold responses now, and so share the memory. */
+  /** The readers that currently buffer responses, and so share {@link BUFFER_BYTES}. */
   readonly readers = new Set<object>()
   readonly #cluster: Cluster
   readonly #requests: RequestBatcher<Wish, ReadonlyMap<Wish, Fetched> | KafkatsError>
-  /** By a partition's name, the number of the last response that began with its records. */
+  /**
+   * The sequence number of the last response that began with a partition's records, keyed by the
+   * partition's name.
+   */
   readonly #servedIn = new Map<string, number>()
   #responseCount = 0
 
@@ -86,7 +110,10 @@ export class TopicFetcher {
     })
   }
 
-  /** Throws BrokerRefusedError and BrokerUnreachableError when retries have not helped. */
+  /**
+   * Fetches one partition from its leader. Throws BrokerRefusedError and BrokerUnreachableError
+   * when retries have not helped.
+   */
   fetch(from: TopicPartition, start: FetchStart): Promise<Fetched> {
     return from.atLeader(async ({ leader, leaderEpoch }) => {
       const wish = { ...start, from, leaderEpoch }
@@ -135,7 +162,10 @@ export class TopicFetcher {
     return fetched
   }
 
-  /** A response that a quota has emptied is no failure, and the broker delays the next request by itself. */
+  /**
+   * Sends the fetch, and repeats it while a quota leaves the response empty. That is no failure,
+   * and needs no pause, because the broker delays the next request itself.
+   */
   async #unthrottled(
     leader: number,
     ends: readonly CopyEnd[],
@@ -164,7 +194,11 @@ function recordsOf(data: PartitionData | undefined): Buffer | undefined {
   return Buffer.isBuffer(data?.records) && data.records.length > 0 ? data.records : undefined
 }
 
-/** @param version the last one of Fetch that the leader serves */
+/**
+ * Converts a partition's fetch to the fields of a Fetch request, without the epochs and topic id if
+ * the leader is too old for them.
+ * @param version the highest version of Fetch that the leader serves
+ */
 function endOf(wish: Wish, version: number): CopyEnd {
   const { from, leaderEpoch, agreedEpoch = leaderEpoch, lastEpoch = agreedEpoch } = wish
   const hasEpochs = version >= EPOCHS_VERSION

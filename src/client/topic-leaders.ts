@@ -1,16 +1,16 @@
 import { ZERO_UUID } from '../base/bytes/uuid.ts'
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
 
-/** A partition's leader; −1 for none. */
+/** The broker id and epoch of a partition's leader. Both are −1 in {@link LEADERLESS}. */
 export interface LedPartition {
   readonly leader: number
   readonly leaderEpoch: number
 }
 
 export interface TopicLeaders {
-  /** The zero id if the cluster has no topic ids. */
+  /** The topic's id, or the zero id if the cluster has no topic ids. */
   readonly topicId: string
-  /** By partition number. */
+  /** The leader of each partition, indexed by partition number. */
   readonly partitions: readonly LedPartition[]
 }
 

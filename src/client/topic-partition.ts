@@ -5,7 +5,10 @@ import type { Cluster } from './cluster.ts'
 import { refusal, TopicGoneError } from './refusal.ts'
 import { type LedPartition, NO_LEADER, type TopicLeaders } from './topic-leaders.ts'
 
-/** One partition of a topic in a cluster, which keeps track of its leader. */
+/**
+ * One partition of a topic in a running cluster. The object caches the partition's leader, and
+ * looks it up again after a failed request.
+ */
 export class TopicPartition {
   readonly #cluster: Cluster
   readonly name: string
@@ -23,7 +26,10 @@ export class TopicPartition {
     this.#led = leaders.partitions[partition] ?? NO_LEADER
   }
 
-  /** Looks the leader up, in one attempt. That fails if another topic has taken the name. */
+  /**
+   * Looks up the leader, without retries. Throws TopicGoneError if the topic has been replaced by
+   * another of the same name.
+   */
   async currentLeader(): Promise<LedPartition> {
     const { topicId, partitions } = await this.#cluster.currentLeadersOf(this.topic)
     if (topicId !== this.topicId && ![topicId, this.topicId].includes(ZERO_UUID))
@@ -31,7 +37,10 @@ export class TopicPartition {
     return partitions[this.partition] ?? NO_LEADER
   }
 
-  /** Makes an attempt at the leader, and after a retriable failure at whichever broker leads then. */
+  /**
+   * Runs `attempt` with the leader, and after a retriable failure repeats it with whichever broker
+   * leads then.
+   */
   atLeader<T>(
     attempt: (led: LedPartition) => Promise<T>,
     mayRepeat: () => boolean = () => true,
@@ -46,14 +55,20 @@ export class TopicPartition {
         throw error
       }
     }
-    // Damage in a log stays, and Kafka's consumer too reports it at once.
+    // CORRUPT_MESSAGE is not retried, because damage in a log stays. Kafka's consumer also reports
+    // it at once.
     return this.#cluster.retrying(
       once,
       (error) => error.kafkaError !== 'CORRUPT_MESSAGE' && mayRepeat(),
     )
   }
 
-  /** The error of a response. @param code undefined if the response leaves the partition out */
+  /**
+   * Returns the error for this partition's error code in a response.
+   * @param code undefined if the response leaves the partition out
+   * @param what the words between the cluster's address and the partition's name, such as "returns
+   * no records of"
+   */
   refused(code: number | undefined, what: string): BrokerRefusedError {
     return refusal(
       code === undefined ? 'LEADER_NOT_AVAILABLE' : errorName(code),
@@ -63,8 +78,9 @@ export class TopicPartition {
 }
 
 /**
- * The partitions of a topic, in order. Throws BrokerRefusedError for a topic or a partition that does not exist.
- * @param options.partition only this one
+ * Returns the partitions of a topic, in order. Throws BrokerRefusedError for a topic or a partition
+ * that does not exist.
+ * @param options.partition the only partition to return
  * @param options.create creates a missing topic, if the cluster allows it
  */
 export async function partitionsOfTopic(

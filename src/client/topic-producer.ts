@@ -9,18 +9,30 @@ import { PRODUCE } from './exchanges.ts'
 import { RequestBatcher } from './request-batcher.ts'
 import type { TopicPartition } from './topic-partition.ts'
 
-/** `max.request.size`, as in librdkafka. Services such as Event Hubs advise it, because they take no request of 1 MiB. */
+/**
+ * The size limit of a request, which is librdkafka's default for `max.request.size`. Services such
+ * as Event Hubs advise it, because they accept no request of 1 MiB.
+ */
 const MAX_REQUEST_BYTES = 1_000_000
-/** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
+/**
+ * The fraction of the request timeout for which a leader waits for its replicas, so that it answers
+ * before the client gives up.
+ */
 const REPLICATION_SHARE = 0.8
 const ALL_REPLICAS = -1
 const MAX_REASON_LENGTH = 1000
-/** `batch.size`. Under a quota, a larger batch saves no time, and a consumer with a quota may never get it. */
+/**
+ * The batch size under a quota, which is the default of `batch.size`. A larger batch saves no time
+ * then, and a consumer with a quota may never get it.
+ */
 const THROTTLED_BATCH_BYTES = 16_384
-/** A broker measures a client's rate over so long by default, so one response without a delay does not show that a quota has gone. */
+/**
+ * The default window over which a broker measures a client's rate. One response without a delay
+ * therefore does not show that a quota has gone.
+ */
 const QUOTA_WINDOW_MS = 11_000
 
-/** After these errors a batch may be in the log all the same. */
+/** The errors after which a batch may nevertheless be in the log. */
 const IN_DOUBT: readonly ErrorName[] = [
   'REQUEST_TIMED_OUT',
   'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
@@ -29,15 +41,17 @@ const IN_DOUBT: readonly ErrorName[] = [
 ]
 
 export interface OutgoingBatch {
-  /** They are sent without a copy, and must not change before {@link onAppended}. */
+  /**
+   * The encoded batch. It is sent without a copy, and must not change before {@link onAppended}.
+   */
   readonly bytes: Buffer
-  /** Gets the offset of its first record when all in-sync replicas have it. */
+  /** Receives the base offset of the batch when all in-sync replicas have it. */
   readonly onAppended: (baseOffset: bigint) => void
-  /** Adds to the error of a refusal where the batch came from. */
+  /** Adds the batch's place in the input to the error with which the batch is refused. */
   readonly explain?: ((error: unknown) => unknown) | undefined
   /**
-   * Returns the smaller batches that take its place, or undefined if it must stay whole.
-   * @param maxBytes undefined if the leader has found it too large
+   * Returns the smaller batches that replace this one, or undefined if it must stay whole.
+   * @param maxBytes the wanted size; undefined if the leader has refused the batch as too large
    */
   readonly split: (maxBytes?: number) => readonly OutgoingBatch[] | undefined
 }
@@ -48,13 +62,19 @@ export interface PartitionProducer {
   readonly send: (batch: OutgoingBatch) => void
 }
 
-/** The responses of a request by partition, or why it has none. */
+/**
+ * The responses of a Produce request by partition number, or the error with which the request
+ * failed.
+ */
 type Outcome = Map<number, PartitionProduceResponse> | Error
 
 interface QueuedBatch extends OutgoingBatch {
   readonly to: TopicPartition
-  /** Of the request that it is in; undefined while it is in none. */
+  /**
+   * The outcome of the request that carries the batch; undefined while the batch is in no request.
+   */
   outcome?: Promise<Outcome | undefined> | undefined
+  /** Whether an earlier request may have appended the batch, although it was not acknowledged. */
   mayHaveArrived: boolean
 }
 
@@ -79,22 +99,25 @@ export class TopicProducer {
   #queuedBytes = 0
   #throttledUntilMs = 0
   #failure: { readonly error: unknown; isReported: boolean } | undefined
-  /** The partition of each batch that was given up, and may have arrived. */
+  /** The partition name of each batch that was given up but may have been appended. */
   readonly #inDoubt: string[] = []
   #onProgress: (() => void) | undefined
 
-  /** @param isIdempotent the batches have a producer id. One without it is not sent again if it may have arrived. */
+  /**
+   * @param isIdempotent whether the batches have a producer id. A batch without one is not sent
+   * again if it may have been appended.
+   */
   constructor(cluster: Cluster, isIdempotent: boolean) {
     this.#cluster = cluster
     this.#isIdempotent = isIdempotent
   }
 
-  /** Whether {@link drain} has something to wait for, or to report. */
+  /** Whether {@link drain} has batches to wait for, or a failure to report. */
   get hasPending(): boolean {
     return this.#queuedBytes > 0 || this.#failure?.isReported === false
   }
 
-  /** Call it once for each partition. */
+  /** Creates the send queue of a partition. Call it once for each partition. */
   to(to: TopicPartition): PartitionProducer {
     const queue: QueuedBatch[] = []
     return {
@@ -113,8 +136,8 @@ export class TopicProducer {
   }
 
   /**
-   * Waits until at most so many bytes are not acknowledged. After a refusal it waits for the queued batches of all other
-   * partitions, so that they are counted, and then throws.
+   * Waits until at most `bytes` bytes are unacknowledged. After a refusal it waits for the queued
+   * batches of all other partitions, so that they are counted, and then throws.
    */
   async drain(bytes: number): Promise<void> {
     // An input that never waits would otherwise keep requests and responses from moving.
@@ -128,8 +151,8 @@ export class TopicProducer {
   }
 
   async #sendAll(to: TopicPartition, queue: QueuedBatch[]): Promise<void> {
-    // A leader refuses a gap in the sequence only if it knows the producer. So batches go ahead of their turn only after one that
-    // has just been acknowledged.
+    // The window is the number of batches in flight. A leader refuses a gap in the sequence only if
+    // it knows the producer, so batches are pipelined only after one has just been acknowledged.
     let window = 1
     const attempt = async (leader: number, first: QueuedBatch): Promise<bigint> => {
       const sent = queue.slice(0, window)
@@ -165,7 +188,11 @@ export class TopicProducer {
     }
   }
 
-  /** A batch that may have arrived stays whole, because a leader knows a duplicate by its first and last sequence. */
+  /**
+   * Splits the unsent batches among the first `count` to the size for a quota. A batch that may
+   * have been appended stays whole, because a leader recognizes a duplicate by its first and last
+   * sequence.
+   */
   #splitUnsent(queue: QueuedBatch[], count: number): void {
     for (let index = 0; index < count; index++) {
       const batch = queue[index]
@@ -175,7 +202,10 @@ export class TopicProducer {
     }
   }
 
-  /** @returns false if the batch stays whole */
+  /**
+   * Replaces a batch in the queue by its parts.
+   * @returns false if the batch stays whole
+   */
   #split(queue: QueuedBatch[], batch: QueuedBatch, maxBytes?: number): boolean {
     const parts = batch.split(maxBytes)
     if (parts === undefined) return false
@@ -228,7 +258,10 @@ function withDoubt(error: unknown, inDoubt: readonly string[]): unknown {
   return reworded(error, error.message, [doubt, error.hint ?? []].flat().join('; '))
 }
 
-/** The error of a produce, with what the broker adds to it. Since Kafka 2.4 that names the records that it refuses (KIP-467). */
+/**
+ * Returns the error for a refused batch, with the broker's message. Since Kafka 2.4 the response
+ * names the records that it refuses (KIP-467).
+ */
 function refusalOf(to: TopicPartition, response: PartitionProduceResponse | undefined): Error {
   const {
     message: fact,

@@ -1,3 +1,7 @@
+/**
+ * Turns errors of sockets, TLS and decoding into BrokerUnreachableErrors that name the cause, and
+ * classifies those errors.
+ */
 import { BrokerUnreachableError, KafkatsError } from '../base/errors.ts'
 import { isUntrusted } from '../base/platform/system-authorities.ts'
 import { errorCodeOf, messageOf, systemErrorReason } from '../base/platform/system-errors.ts'
@@ -10,7 +14,10 @@ const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
 const CERTIFICATE_ALERT =
   /alert (bad certificate|certificate \w+|unknown ca|unsupported certificate)/
 
-/** Why a node gave no response, from an error of the connection or of decoding. Every message begins with the address. */
+/**
+ * Returns the error that says why a node gave no response. Its message begins with the address. A
+ * KafkatsError is returned unchanged.
+ */
 export function unreachable(
   address: string,
   error: unknown,
@@ -68,13 +75,17 @@ function tlsProblem(
     ]
   }
   if (CERTIFICATE_ALERT.test(message)) return certificateProblem(credentials)
-  // In TLS 1.2 this one alert stands for both causes.
+  // In TLS 1.2 this alert stands both for a rejected client certificate and for the lack of a
+  // common cipher.
   if (!message.includes('alert handshake failure')) return undefined
   const [problem, hint] = certificateProblem(credentials)
   return [`${problem}, or has no cipher in common with kafkats`, hint]
 }
 
-/** What to say when a node turns down the client's side of the TLS handshake. */
+/**
+ * Returns the message and hint for a node that rejects the client's certificate, or the lack of
+ * one.
+ */
 export function certificateProblem({
   certificate,
   otherCertificates: others = [],

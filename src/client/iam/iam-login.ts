@@ -9,13 +9,16 @@ import { regionFinder } from './region.ts'
 import { signedPayload, signedToken } from './signature.ts'
 
 const HANDLERS = ['sasl.client.callback.handler.class', 'sasl.login.callback.handler.class']
-/** A jar that shades AWS's library puts a prefix before the package. */
+/**
+ * The callback handlers of AWS's library. The pattern allows a prefix before the package, which a
+ * jar that shades the library adds.
+ */
 const HANDLER_OF_AWS = /\bmsk\.auth\.iam\.IAM(Client|OAuthBearerLogin)CallbackHandler$/
 
 /**
- * The login to Amazon MSK with the credentials of AWS.
+ * Creates the IAM login to Amazon MSK, which signs with the credentials of AWS.
  *
- * @param options of `sasl.jaas.config`
+ * @param options the options of the login module in `sasl.jaas.config`
  * @throws InvalidConfigError
  */
 export async function iamLoginOf(
@@ -46,7 +49,10 @@ export async function iamLoginOf(
   }
 }
 
-/** MSK has one error code for all of these, so only its words tell them apart. */
+/**
+ * Returns an error with a hint for a known rejection. MSK has one error code for all of them, so
+ * only the message tells them apart.
+ */
 function rejectionOf(message: string, identity: string): KafkatsError | undefined {
   const deferred = (hint: string): KafkatsError => new LoginDeferredError(message, { hint })
   const refused = (hint: string): KafkatsError =>

@@ -1,9 +1,19 @@
+/**
+ * Decides which AWS identity logs in to Amazon MSK, from the options of `sasl.jaas.config` and the
+ * environment.
+ */
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { ConfigValues } from '../config-values.ts'
 
-/** AWS's library uses this name. It is part of the principal, so a policy may depend on it. */
+/**
+ * The default name of a role's session, as in AWS's library. It is part of the principal, so a
+ * policy may depend on it.
+ */
 const SESSION_NAME = 'aws-msk-iam-auth'
-/** What these options mean for the identity is known. `awsRegion` means nothing to AWS's library. */
+/**
+ * The options whose effect on the identity is known. Any other that begins with `aws` is refused.
+ * AWS's library ignores `awsRegion`.
+ */
 const KNOWN =
   /^aws(ProfileName|Role(Arn|SessionName|ExternalId|AccessKeyId|SecretAccessKey|SessionToken)|(Sts)?Region|AddDefaultProviders|DebugCreds|MaxRetries|MaxBackOffTimeMs|ShouldUseFips)$/
 
@@ -21,7 +31,10 @@ export interface AwsRole {
   readonly stsRegion: string | undefined
 }
 
-/** Who logs in. The keys, the web identity or the profile, or else the default credentials assume the role if there is one. */
+/**
+ * The AWS identity that logs in. Its credentials are the keys, the web identity, the profile, or
+ * else the SDK's default credentials. If there is a `role`, these credentials assume it.
+ */
 export interface AwsIdentity {
   readonly keys?: AwsKeys | undefined
   /** The role of the web identity in the environment. */
@@ -31,7 +44,8 @@ export interface AwsIdentity {
 }
 
 /**
- * Reads the options of AWS's login module. As there, a profile goes before a role.
+ * Reads the options of AWS's login module. As in that module, a profile takes precedence over a
+ * role.
  *
  * aws-msk-iam-auth: internals/MSKCredentialProvider.java
  * @throws InvalidConfigError
@@ -57,7 +71,10 @@ export function identityOf(options: ConfigValues): AwsIdentity {
   return { ...(keys === undefined ? identityOfEnvironment() : { keys }), role }
 }
 
-/** The order is that of AWS's library for Java. The SDK would take a profile first. */
+/**
+ * Reads the identity from environment variables, in the order of AWS's library for Java: keys, web
+ * identity, profile. The SDK would take a profile first.
+ */
 function identityOfEnvironment(): AwsIdentity {
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = process.env
   const { AWS_SESSION_TOKEN: sessionToken, AWS_PROFILE: profile } = process.env
@@ -94,7 +111,10 @@ function keysOf(options: ConfigValues): AwsKeys | undefined {
   return { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) }
 }
 
-/** An empty name, which a template leaves for a variable that is not set, must not stand for the default credentials. */
+/**
+ * Returns an option's value, and throws if it is empty. A template leaves an empty value for an
+ * unset variable, which must not select the default credentials.
+ */
 function nameIn(options: ConfigValues, option: string): string | undefined {
   const name = options.exact(option)?.trim()
   if (name === '') throw invalid(`${option} is empty`)

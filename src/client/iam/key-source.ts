@@ -11,14 +11,18 @@ import { refusal } from '../refusal.ts'
 import { type AwsIdentity, type AwsKeys, identityName } from './identity.ts'
 import { checkRoles, usesDefaultProfile } from './profiles.ts'
 
-/** A broker rejects keys that are about to expire. */
+/**
+ * How long before their expiration keys are renewed, because a broker rejects keys that are about
+ * to expire.
+ */
 const RENEW_BEFORE_MS = 300_000
 /** How long keys without an expiration are used. Another program may renew them in their file. */
 const UNDATED_MS = 10_000
 
 /**
- * Gets the keys of one identity, and renews them for all connections. It makes new providers each time, because those of the SDK
- * never read a profile's keys again, and print their failures on the console.
+ * Gets the AWS access keys of one identity for the IAM login to Amazon MSK, and renews them for all
+ * connections. Each renewal creates new credential providers, because those of the SDK never read a
+ * profile's keys again, and print their failures on the console.
  */
 export class KeySource {
   readonly #identity: AwsIdentity
@@ -35,6 +39,7 @@ export class KeySource {
   }
 
   /**
+   * Returns the cached keys, or renews them if that is due.
    * @param region where STS is asked, unless the role or the profile has its own
    * @throws BrokerRefusedError, or BrokerUnreachableError if another attempt may succeed
    */
@@ -81,7 +86,8 @@ export class KeySource {
       parentClientConfig: { region: () => Promise.resolve(region), ...(profile && { profile }) },
     }
     try {
-      // After a failure, the default chain would go on to the identity of the container or the machine.
+      // A chosen provider is called directly, because after a failure the default chain would go on
+      // to the identity of the container or the machine.
       if (webRole !== undefined) return await fromTokenFile(init)()
       if (profile === undefined) return await defaultProvider(init)()
       checkRoles(profiles, profile)
@@ -107,7 +113,10 @@ export class KeySource {
     )
   }
 
-  /** A source that has worked before may work again. The SDK's error is not kept as the cause, because it can hold secrets. */
+  /**
+   * Builds the error, which is retriable if keys have been obtained before. The SDK's error is not
+   * kept as the cause, because it can hold secrets.
+   */
   #failure(error: unknown, problem: string, hint: string): KafkatsError {
     const message = `${problem}: ${reasonOf(error)}`
     return this.#keys === undefined
@@ -116,7 +125,10 @@ export class KeySource {
   }
 }
 
-/** Leaves out what may quote a secret: a server's text, a command with its output, and the input of a parser. */
+/**
+ * Describes an error of the SDK without the parts that may quote a secret: a server's text, a
+ * command with its output, and the input of a parser.
+ */
 function reasonOf(error: unknown): string {
   const [line = ''] = messageOf(error).split('\n')
   const { name, $metadata } = error as Error & { $metadata?: { httpStatusCode?: number } }

@@ -1,7 +1,15 @@
+/**
+ * Checks the AWS profiles for the IAM login to Amazon MSK, where the SDK would silently log in as
+ * somebody else.
+ */
+
 /** The sections of `~/.aws/config` and `~/.aws/credentials`, by the name of their profile. */
 type Profiles = Readonly<Record<string, Readonly<Record<string, string | undefined>>>>
 
-/** Whether the default profile says who logs in. The SDK would go on to the container or the machine if it failed. */
+/**
+ * Whether the default profile specifies credentials. It must then be used directly, because the SDK
+ * would go on to the container or the machine if it failed.
+ */
 export function usesDefaultProfile(profiles: Profiles): boolean {
   return Object.keys(profiles['default'] ?? {}).some((name) =>
     /^(aws_access_key_id|role_arn|credential_process|sso_role_name|login_session)$/.test(name),
@@ -9,8 +17,9 @@ export function usesDefaultProfile(profiles: Profiles): boolean {
 }
 
 /**
- * Throws for the roles of a profile and of its sources that the SDK mishandles. It passes over a role without a source, and logs in
- * with the profile's other credentials. For a role with MFA it leaves a promise unhandled, whose error can quote a secret.
+ * Throws if a profile, or one in its chain of source profiles, has a role that the SDK mishandles.
+ * The SDK skips a role without a source, and logs in with the profile's other credentials. For a
+ * role with MFA it leaves a promise unhandled, whose error can quote a secret.
  */
 export function checkRoles(profiles: Profiles, first: string): void {
   const seen = new Set<string>()
@@ -21,7 +30,7 @@ export function checkRoles(profiles: Profiles, first: string): void {
   ) {
     const settings = profiles[name] ?? {}
     const has = (key: string): boolean => settings[key] !== undefined
-    // The keys of a source profile go before its role.
+    // The keys of a source profile take precedence over its role.
     if (!has('role_arn') || (seen.size > 0 && has('aws_access_key_id'))) return
     const hasSource =
       has('source_profile') !== has('credential_source') ||

@@ -6,9 +6,14 @@ import {
 import { InvalidConfigError } from '../../base/errors.ts'
 import type { AwsSettings } from '../../base/aws-settings.ts'
 
+/** Captures the AWS region in the host name of an Amazon MSK broker. */
 const IN_HOST = /^.*\.kafka(?:-serverless)?\.((?:[a-z]{2}|eusc)(?:-[a-z]+)+-\d+)\./
 
-/** Returns a function that finds a broker's region in its host name, or else as for S3. That throws InvalidConfigError without one. */
+/**
+ * Returns a function that finds the AWS region for the IAM login to a broker: in its host name, or
+ * else in the environment or the profile, as for S3. That function throws InvalidConfigError if
+ * there is no region.
+ */
 export function regionFinder(
   profile: string | undefined,
   { regionOfEnvironment }: AwsSettings,

@@ -1,3 +1,7 @@
+/**
+ * Signs the IAM login to Amazon MSK with Signature Version 4, for the mechanisms AWS_MSK_IAM and
+ * OAUTHBEARER.
+ */
 import { Sha256 } from '@smithy/core/checksum'
 import { SignatureV4 } from '@smithy/signature-v4'
 import { wallClockMs } from '../../base/platform/timers.ts'
@@ -8,7 +12,7 @@ const LIFETIME_S = 900
 const USER_AGENT = 'kafkats'
 
 interface Signing {
-  /** The broker's, without its port. */
+  /** The broker's host name, without its port. */
   readonly host: string
   readonly region: string
   readonly keys: AwsKeys
@@ -16,7 +20,10 @@ interface Signing {
 
 type Query = Readonly<Record<string, string>>
 
-/** The one message of AWS_MSK_IAM is a JSON object with the parameters of a signed request to the broker. */
+/**
+ * Returns the only message of AWS_MSK_IAM: a JSON object with the parameters of a signed request to
+ * the broker.
+ */
 export async function signedPayload(signing: Signing): Promise<Proof> {
   const query = await signedQuery(signing)
   const fields = Object.entries(query).map(([name, value]) => [name.toLowerCase(), value] as const)
@@ -27,7 +34,10 @@ export async function signedPayload(signing: Signing): Promise<Proof> {
   }
 }
 
-/** The token of OAUTHBEARER is a signed URL of the region, in base64url. Its host has this form in China too. */
+/**
+ * Returns the token for OAUTHBEARER: a signed URL of the region, in base64url. Its host has this
+ * form in China too.
+ */
 export async function signedToken(signing: Signing): Promise<Proof> {
   const host = `kafka.${signing.region}.amazonaws.com`
   const query = await signedQuery({ ...signing, host })

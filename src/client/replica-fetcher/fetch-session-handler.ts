@@ -3,31 +3,49 @@ import { ERROR_CODES } from '../../base/error-codes.ts'
 import type { ForgottenTopic } from '../../protocol/messages/fetch-request.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 
-/** Where a copy of a partition ends. */
+/**
+ * The fields of one partition in a Fetch request. For a follower, they describe the end of its copy
+ * of the log.
+ */
 export interface CopyEnd {
   readonly topicId: string
-  /** For a broker that knows no topic ids. Such a fetch has one topic, and no session. */
+  /**
+   * The topic's name, which is set only for a broker that knows no topic ids. Such a fetch has one
+   * topic, and no session.
+   */
   readonly topicName?: string | undefined
   readonly partition: number
-  /** The leader rejects a fetch with another epoch than its own. */
+  /** The current leader epoch. The leader rejects a fetch with another epoch than its own. */
   readonly leaderEpoch: number
   readonly fetchOffset: bigint
-  /** The epoch of the last record; −1 if there is none. With it the leader detects that the logs have diverged. */
+  /**
+   * The epoch of the last fetched record, or −1 if there is none. The leader uses it to detect that
+   * the logs have diverged.
+   */
   readonly lastFetchedEpoch: number
   readonly logStartOffset: bigint
 }
 
-/** The responses in the order of the copies; undefined for a partition that the leader left out. */
+/**
+ * The response of each requested partition, in request order; undefined for a partition that the
+ * leader left out.
+ */
 export type Responses = readonly (PartitionData | undefined)[]
 
 /** One fetch of a session. */
 export interface SessionFetch {
   readonly sessionId: number
   readonly sessionEpoch: number
-  /** The copies that the request has to name. */
+  /**
+   * The partitions that the request has to name, because they are new to the session or have
+   * changed.
+   */
   readonly named: readonly CopyEnd[]
   readonly forgotten: readonly ForgottenTopic[]
-  /** Takes the response, and fills in what a fetch without a session would have got. Without this call the next fetch is full. */
+  /**
+   * Takes the response, and fills in the unchanged partitions that a fetch without a session would
+   * have returned. Unless this is called, the next fetch is a full one.
+   */
   readonly conclude: (sessionId: number, responses: Responses) => Responses
 }
 
@@ -36,7 +54,7 @@ interface Cached {
   end: CopyEnd
   /** The session epoch of the last fetch that included the partition. */
   epoch: number
-  /** What it means if a response leaves the partition out. */
+  /** The response to assume if the leader leaves the partition out. */
   unchanged: PartitionData | undefined
 }
 
@@ -44,15 +62,16 @@ const NO_SESSION = 0
 const INITIAL_EPOCH = 0
 
 /**
- * A follower's side of a fetch session (KIP-227): requests and responses hold only partitions that changed. One fetch at a time,
- * always with the same limit of bytes for a partition.
+ * A follower's side of a fetch session (KIP-227), in which requests and responses hold only the
+ * partitions that changed. The caller must send one fetch at a time, always with the same
+ * `partitionMaxBytes`.
  *
  * Kafka: clients/FetchSessionHandler.java
  */
 export class FetchSessionHandler {
   #id = NO_SESSION
   #epoch = INITIAL_EPOCH
-  /** By topic id and partition. */
+  /** The partitions of the session, keyed by topic id and then by partition number. */
   readonly #cached = new Map<string, Map<number, Cached>>()
 
   next(copies: readonly CopyEnd[]): SessionFetch {
@@ -115,7 +134,10 @@ function isSame(one: CopyEnd, other: CopyEnd): boolean {
   )
 }
 
-/** The response that says that nothing has changed; undefined after an error, whose end the leader reports explicitly. */
+/**
+ * Returns the response that stands for "no change since this one". Returns undefined after an
+ * error, because the leader reports the end of an error explicitly.
+ */
 function withoutNews(response: PartitionData): PartitionData | undefined {
   const { partitionIndex, errorCode, highWatermark, logStartOffset = -1n } = response
   if (errorCode !== ERROR_CODES.NONE) return undefined

@@ -10,13 +10,17 @@ import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 
 type Asked = Pick<PartitionCopy, 'name' | 'topic' | 'partition' | 'leaderEpoch'>
 
-/** @throws BrokerRefusedError if the leader has given none for this partition */
+/**
+ * Returns the leader's offset range for one of the requested partitions.
+ * @throws BrokerRefusedError if the leader has returned none for this partition
+ */
 export type RangeOf = (copy: Asked) => LeaderRange
 
 /**
- * Asks a leader where the logs of some partitions begin and end, with two ListOffsets requests for all of them.
- * @param replicaId of the broker that asks. A new leader tells consumers no end offset until its followers have
- * caught up.
+ * Asks a leader where the logs of some partitions begin and end, with two ListOffsets requests for
+ * all of them.
+ * @param replicaId the id of the broker that asks, or -1 for a consumer. A new leader gives
+ * consumers no end offset until its followers have caught up.
  */
 export async function leaderRanges(
   cluster: Brokers,
@@ -41,7 +45,7 @@ export async function leaderRanges(
   return (copy) => ({ logStartOffset: startOf(copy), endOffset: endOf(copy) })
 }
 
-/** @returns by `topic-partition` */
+/** Sends one ListOffsets request, and returns the responses keyed by names such as `orders-0`. */
 async function listOffsets(
   cluster: Brokers,
   leader: number,

@@ -12,10 +12,10 @@ import { followerTruncation, type Log } from '../../storage/index.ts'
 import type { CopyEnd } from './fetch-session-handler.ts'
 import { divergingEpochOf } from './replica-fetch.ts'
 
-/** Which offsets the leader has. */
+/** The offset range of the leader's log. */
 export interface LeaderRange {
   readonly logStartOffset: bigint
-  /** The log end for a replica, the high watermark for others. */
+  /** The log end offset if a replica has asked, and otherwise the high watermark. */
   readonly endOffset: bigint
 }
 
@@ -24,9 +24,15 @@ export interface CopyOptions {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
-  /** See `Log.appendEachAsFollower`. */
+  /**
+   * Whether an append stops before a batch that would have to wait for a sync. See
+   * `Log.appendEachAsFollower`.
+   */
   readonly endsAtSync?: boolean
-  /** See `Log.appendEachAsFollower`. */
+  /**
+   * Whether a new segment begins at the log end offset, and not at the next batch's offset. See
+   * `Log.appendEachAsFollower`.
+   */
   readonly rollsAtLogEnd?: boolean
   /** Does the slow part of a truncation to an offset (−1 for the whole log), and may already truncate some of it. */
   readonly prepareTruncation?:
@@ -34,13 +40,17 @@ export interface CopyOptions {
     | undefined
   /** Called before the copy is truncated to an offset, because the leader has other records there. */
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
-  /** Called when the leader had deleted what follows `offset`, up to its own start. */
+  /**
+   * Called when the leader has deleted the records from `offset` up to its `logStartOffset` before
+   * they were copied.
+   */
   readonly onMissed?: ((offset: bigint, logStartOffset: bigint) => void) | undefined
 }
 
 /**
- * A partition's log as a copy of its leader's. The log itself says where to continue, so nothing else has to be
- * stored.
+ * A local log that replicates a partition's leader, for a follower or a mirror. It applies the
+ * leader's fetch responses. The next fetch starts at the log's own end, so no other progress has to
+ * be stored.
  *
  * Kafka: core/server/AbstractFetcherThread.scala, ReplicaFetcherThread.scala
  */
@@ -55,7 +65,7 @@ export class PartitionCopy {
   readonly #prepareTruncation: CopyOptions['prepareTruncation']
   readonly #beforeTruncation: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
-  /** −1 while there is none. */
+  /** The broker id of the leader, or −1 while there is none. */
   leader = -1
   leaderEpoch = -1
   /** The leader's high watermark, once it is known. */
@@ -81,7 +91,10 @@ export class PartitionCopy {
     return { topicId, partition, leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
   }
 
-  /** If true, {@link take} would change nothing. */
+  /**
+   * Whether the copy is up to date with a response, so that {@link applyResponse} would change
+   * nothing.
+   */
   isUpTo(data: PartitionData): boolean {
     const { errorCode, records, highWatermark, logStartOffset = -1n } = data
     return (
@@ -94,7 +107,10 @@ export class PartitionCopy {
     )
   }
 
-  /** The slow work before {@link take}: a full segment may have a gigabyte to sync, or to read for a truncation. */
+  /**
+   * Does the slow work before {@link applyResponse} asynchronously: a full segment may have a
+   * gigabyte to sync, or to read for a truncation.
+   */
   prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
@@ -162,8 +178,8 @@ export class PartitionCopy {
   }
 
   /**
-   * If the leader's log start offset lies inside a batch, that batch begins below it, and the copy has to begin
-   * there too.
+   * Restarts the log at the first batch's base offset if the leader's log start offset lies inside
+   * that batch, because the batch can be appended only as a whole.
    */
   #beginInsideBatch(records: Buffer, leaderStartOffset: bigint): void {
     const { log } = this
@@ -177,14 +193,17 @@ export class PartitionCopy {
     log.truncateFullyAndStartAt(baseOffset, logEndOffset)
   }
 
-  /** Before {@link outOfRange}. */
+  /** Does the slow part of the truncation that {@link outOfRange} will make. */
   prepareOutOfRange(range: LeaderRange, isWanted: () => boolean): Promise<void> | undefined {
     const offset =
       range.logStartOffset > this.log.logEndOffset ? -1n : this.#truncationOffset(range)
     return offset === undefined ? undefined : this.#prepareTruncation?.(offset, isWanted)
   }
 
-  /** The leader has no record at the {@link end}, or does not know its epoch. */
+  /**
+   * Handles OFFSET_OUT_OF_RANGE: the leader has no record at the {@link end}, or does not know its
+   * epoch. Truncates the copy, or restarts it at the leader's log start offset.
+   */
   outOfRange(range: LeaderRange): void {
     const { log } = this
     const { logEndOffset } = log

@@ -10,7 +10,7 @@ import type { Responses, CopyEnd, FetchSessionHandler } from './fetch-session-ha
 /** A broker that fetches as a follower, and so also gets the records above the high watermark. */
 export interface ReplicaIdentity {
   readonly replicaId: number
-  /** Its broker epoch. */
+  /** The broker epoch of the follower. */
   readonly replicaEpoch: bigint
 }
 
@@ -18,19 +18,25 @@ export interface FetchLimits {
   readonly maxWaitMs: number
   readonly maxBytes: number
   readonly partitionMaxBytes: number
-  /** The records end at the last stable offset, and the response names the aborted transactions. */
+  /**
+   * Whether the fetch is `read_committed`: the records end at the last stable offset, and the
+   * response names the aborted transactions.
+   */
   readonly isCommitted?: boolean
 }
 
-/** The default of `kafkats.max.request.partitions`, which counts topics, too. */
+/**
+ * The most topics and partitions, together, in one request. It is the default of
+ * `kafkats.max.request.partitions`, the limit of a kafkats broker.
+ */
 const MAX_ELEMENTS = 25_000
 
 const CONSUMER: ReplicaIdentity = { replicaId: -1, replicaEpoch: -1n }
 
 /**
- * Fetches what follows the ends of several copies: whole batches as the leader stores them, including control
- * batches and aborted ones.
- * @param session with that leader; the result is the same without one
+ * Sends one Fetch request for several partitions to their leader, as a follower or a consumer.
+ * Returns whole batches as the leader stores them, including control batches and aborted ones.
+ * @param session the fetch session with that leader; the result is the same without one
  */
 export async function fetchCopies(
   cluster: Brokers,
@@ -81,8 +87,9 @@ export async function fetchCopies(
 }
 
 /**
- * A leader fills its response in request order, so only neighbouring partitions share a topic entry, as in Kafka.
- * If that could exceed the limit on elements, the first copies, which have waited longest, are grouped by topic.
+ * Builds the topics of a Fetch request. A leader fills its response in request order, so only
+ * neighbouring partitions share a topic entry, as in Kafka. If that could exceed
+ * {@link MAX_ELEMENTS}, the first partitions, which have waited longest, are grouped by topic.
  */
 function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[] {
   // Before Kafka 2.8 all topics have the zero id.

@@ -51,14 +51,20 @@ const RETRIABLE: readonly ErrorName[] = [
 /** A partition that is being copied. */
 interface Followed {
   readonly copy: PartitionCopy
-  /** With `once`, this partition is copied before the others. */
+  /** Whether this partition is copied before the others. It applies only with the option `once`. */
   readonly isFirst: boolean
-  /** With `once`, the offset at which copying ends; undefined until the leader's first response. */
+  /**
+   * The offset at which copying ends with the option `once`; undefined until the leader's first
+   * response.
+   */
   target: bigint | undefined
   isDone: boolean
-  /** The log is being truncated, or is queued for that. */
+  /** Whether the log is being truncated, or is queued for that. */
   isTruncating: boolean
-  /** The last response to a consumer had no records, although the copy ends below the high watermark. */
+  /**
+   * Whether the last response to a consumer had no records, although the copy ends below the high
+   * watermark.
+   */
   isWithheld: boolean
   /** The partition is not fetched before this time. */
   pausedUntil: number
@@ -78,26 +84,33 @@ export interface ReplicaFetcherOptions {
   /** The broker that fetches as a follower. Without it the fetcher is a consumer, and reads up to the high watermark. */
   readonly replica?: ReplicaIdentity | undefined
   readonly timing?: FetchTiming | undefined
-  /** Stop at the high watermarks in the leaders' first responses. */
+  /** Whether copying stops at the high watermarks in the leaders' first responses. */
   readonly once: boolean
-  /** How long a partition may fail before it is given up; with `once` only. */
+  /** How long a partition may fail before it is given up. It applies only with `once`. */
   readonly giveUpMs: number
   readonly bytesPerSecond: number | undefined
   /** Called with how many bytes were copied. */
   readonly onBytes: (bytes: number) => void
-  /** A partition has failed, so the leaders may have changed. */
+  /**
+   * Called when the leaders may have changed, as after a partition has failed, so that the caller
+   * refreshes its metadata.
+   */
   readonly onStale: () => void
-  /** Called before a response is applied. It may remove partitions. */
+  /** Called before a response is applied. The callback may remove partitions. */
   readonly onResponse?: () => Promise<void>
-  /** Copying has ended for all partitions; {@link ReplicaFetcher.stop} throws the same error. */
+  /**
+   * Called when an error has ended copying for all partitions. {@link ReplicaFetcher.stop} throws
+   * the same error.
+   */
   readonly onFailure?: (error: unknown) => void
   /** Called before each request and each piece of a response, so that the fetcher can yield to other work. */
   readonly pause?: Pause | undefined
 }
 
 /**
- * Copies partitions from their leaders. It has one fetch in flight to each broker, for all partitions that the
- * broker leads.
+ * Copies partitions from their leaders into local logs, for a follower broker or for the `mirror`
+ * command, which fetches as a consumer. It has one fetch in flight to each broker, for all
+ * partitions that the broker leads.
  *
  * Kafka: core/server/AbstractFetcherThread.scala
  */
@@ -110,7 +123,7 @@ export class ReplicaFetcher {
   readonly #loops = new Map<number, Promise<void>>()
   readonly #changed = new Condition()
   readonly #truncations = new TruncationQueue()
-  /** When the rate allows the next request. */
+  /** The time, by `performance.now()`, at which the rate limit allows the next request. */
   #freeAt = 0
   #isStopped = false
   readonly #failures: unknown[] = []
@@ -126,12 +139,12 @@ export class ReplicaFetcher {
     return this.#followed.size
   }
 
-  /** The fetcher was stopped, or something failed that concerns all partitions. */
+  /** Whether the fetcher was stopped, or had an error that concerns all partitions. */
   get isStopped(): boolean {
     return this.#isStopped
   }
 
-  /** Everything was copied or given up, or something failed that concerns all. */
+  /** Whether the fetcher has stopped or, with `once`, every partition was copied or given up. */
   get isOver(): boolean {
     if (this.#isStopped) return true
     return this.#options.once && [...this.#followed.values()].every(({ isDone }) => isDone)
@@ -156,7 +169,10 @@ export class ReplicaFetcher {
     this.#followed.delete(name)
   }
 
-  /** Call this after leaders have changed or partitions were added. */
+  /**
+   * Starts a fetch loop for each leader that has none. Call it after leaders have changed or
+   * partitions were added.
+   */
   refresh(): void {
     for (const followed of this.#followed.values()) {
       const { leader, name } = followed.copy
@@ -168,7 +184,10 @@ export class ReplicaFetcher {
     this.#changed.notifyAll()
   }
 
-  /** Partitions that have failed for some time, with the reason. */
+  /**
+   * Returns the error of each partition that has been failing for at least `forMs`, or whose error
+   * is not retriable.
+   */
   failing(forMs: number): ReadonlyMap<string, KafkatsError> {
     const before = performance.now() - forMs
     const found = new Map<string, KafkatsError>()
@@ -328,7 +347,10 @@ export class ReplicaFetcher {
     return bytes
   }
 
-  /** Whether the copy is still where a fetch has left it. It may have been removed, or have another leader. */
+  /**
+   * Whether the copy still has the given leader epoch and log end offset. During a wait it may have
+   * been removed, or have got another leader.
+   */
   #isAt({ copy }: Followed, { leaderEpoch, fetchOffset }: CopyEnd): boolean {
     return (
       this.#followed.get(copy.name)?.copy === copy &&
@@ -379,7 +401,10 @@ export class ReplicaFetcher {
     return bytes
   }
 
-  /** A truncation may read gigabytes, so it runs in the background while the other partitions are copied. */
+  /**
+   * Queues a truncation. It may read gigabytes, so it runs in the background while the other
+   * partitions are copied.
+   */
   #truncateInBackground(followed: Followed, requested: CopyEnd, truncation: Truncation): void {
     if (followed.isTruncating) return
     followed.isTruncating = true
@@ -412,7 +437,11 @@ export class ReplicaFetcher {
     }
   }
 
-  /** A consumer goes on with the other partitions unless its disk or its machine fails. A broker judges its own logs. */
+  /**
+   * Whether an error fails only one partition, and not the fetcher. A consumer goes on with the
+   * other partitions unless its disk or its machine fails. A broker handles the errors of its logs
+   * itself.
+   */
   #isOfPartition(error: unknown): error is KafkatsError {
     return isOfFetch(error) || (this.#options.replica === undefined && isOfOneLog(error))
   }
@@ -482,7 +511,7 @@ function pieceOf(response: PartitionData, takenBytes: number): PartitionData | u
   return takenBytes === 0 ? response : { ...response, records }
 }
 
-/** The errors of a leader and of its records. */
+/** Whether the error comes from the leader or from damage in its records. */
 function isOfFetch(error: unknown): error is KafkatsError {
   return isOfCluster(error) || error instanceof CorruptBatchError
 }

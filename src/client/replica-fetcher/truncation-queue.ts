@@ -1,11 +1,14 @@
 import { Condition } from '../../base/concurrency/condition.ts'
 
-/** A truncation that takes longer than this is not waited for. */
+/** How long the fetcher, or the next truncation, waits for a truncation before it goes on. */
 export const SHORT_TRUNCATION_MS = 50
 /** The most truncations that run at a time. Each holds a second copy of the producer state of its partition. */
 const MAX_AT_ONCE = 4
 
-/** Runs truncations in order. The next one begins when the one before ends or turns out to be long. */
+/**
+ * Runs the log truncations of a `ReplicaFetcher` in order. The next one begins when the one before
+ * ends, or has run for {@link SHORT_TRUNCATION_MS}.
+ */
 export class TruncationQueue {
   readonly #running = new Set<Promise<void>>()
   readonly #changed = new Condition()
@@ -17,7 +20,7 @@ export class TruncationQueue {
     return this.#size
   }
 
-  /** @param truncation must not fail */
+  /** Queues a truncation, whose promise must not reject. */
   add(truncation: () => Promise<void>): void {
     this.#size++
     this.#lastBegun = this.#lastBegun.then(async () => {
@@ -32,7 +35,7 @@ export class TruncationQueue {
     })
   }
 
-  /** Resolves when all that were added have ended. */
+  /** Resolves when all queued truncations have ended. */
   async ended(): Promise<void> {
     await this.#lastBegun
     await Promise.all(this.#running)

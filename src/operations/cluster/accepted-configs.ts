@@ -1,8 +1,12 @@
+/**
+ * Finds out which topic configs a cluster accepts, by trying them. Hosted services and policies
+ * forbid some configs. An objection is the error with which a cluster rejects configs.
+ */
 import type { ConfigChanges } from '../../client/topic-admin.ts'
 import { BrokerRefusedError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
-/** Why a cluster does not take some configs; undefined if it does. */
+/** The error with which a cluster rejects some configs; undefined if it accepts them. */
 export type Objection = BrokerRefusedError | undefined
 
 export interface AcceptedConfigs {
@@ -11,10 +15,16 @@ export interface AcceptedConfigs {
   readonly refused: ReadonlyMap<string, BrokerRefusedError>
 }
 
-/** Services differ in their error for a config that they forbid, and some lack the request that changes configs. */
+/**
+ * The errors that count as an objection. Services differ in their error for a config that they
+ * forbid, and some lack the request that changes configs.
+ */
 const OBJECTIONS = ['INVALID_CONFIG', 'POLICY_VIOLATION', 'INVALID_REQUEST', 'UNSUPPORTED_VERSION']
 
-/** Throws any other failure of the request, because a time-out or a missing ACL says nothing about a config. */
+/**
+ * Awaits a request, and returns the cluster's objection to its configs, if any. Throws any other
+ * failure, because a time-out or a missing ACL says nothing about a config.
+ */
 export async function objectionTo(request: Promise<unknown>): Promise<Objection> {
   try {
     await request
@@ -27,8 +37,9 @@ export async function objectionTo(request: Promise<unknown>): Promise<Objection>
 }
 
 /**
- * Finds as many of the changes between two sets of configs as a cluster accepts. Its errors name no config in a form that a program
- * could read, so they are tried in turn. If it accepts nothing at all, no change is to blame, and the result has them all.
+ * Finds as many of the changes from `from` to `to` as a cluster accepts. The cluster's errors name
+ * no config in a form that a program could read, so the changes are tried in turn with `ask`. If
+ * the cluster rejects even `from`, no change is to blame, and the result has them all.
  */
 export async function acceptedConfigs(
   from: ConfigProperties,
@@ -39,7 +50,8 @@ export async function acceptedConfigs(
   const all = { configs: to, refused: new Map() }
   const objection = names.length === 0 ? undefined : await ask(to)
   if (objection === undefined) return all
-  // A policy may demand several configs, which it then accepts only together.
+  // First all changes but one are tried, because a policy may demand several configs, which it then
+  // accepts only together.
   for (const name of names.toReversed()) {
     const configs = withValuesOf(to, from, [name])
     if ((await ask(configs)) === undefined)
@@ -70,7 +82,9 @@ export function configChanges(from: ConfigProperties, to: ConfigProperties): Con
   )
 }
 
-/** The configs, of which the named ones are set, or absent, as in `other`. */
+/**
+ * Returns `configs` with the named ones taken from `other`. A name that `other` lacks is removed.
+ */
 export function withValuesOf(
   configs: ConfigProperties,
   other: ConfigProperties,

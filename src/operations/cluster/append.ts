@@ -1,3 +1,8 @@
+/**
+ * Appends records to a topic of a running cluster, for the commands `append`, `import` and `copy`.
+ * The records come from a feed, a function that passes them to a sink. A preview is a second
+ * reading of the same input, which lets the checks see every record before the first is sent.
+ */
 import { type Cluster, type ClusterOptions, withCluster } from '../../client/cluster.ts'
 import { isOfCluster } from '../../client/refusal.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
@@ -32,19 +37,31 @@ type TopicTarget = ClusterOptions & { readonly topic: string }
 type Outcome = AppendOutcome<readonly PartitionTotals[]>
 
 export interface TopicAppendOptions extends Omit<TopicAppenderOptions, 'partitioner'> {
-  /** It chooses the partitions unless one is named. By default it knows only the topic. */
+  /**
+   * The chooser of each record's partition, unless `partition` is given. The default chooser knows
+   * only the topic, and nothing about the input.
+   */
   readonly chooser?: PartitionChooser | undefined
 }
 
 export interface ClusterCopyOptions
   extends TopicAppendOptions, Omit<DestinationOptions, 'survey' | 'check' | 'place'> {
-  /** The user chose no codec, so a record that is too large for the topic may be compressed. */
+  /**
+   * Whether a record that is too large for the topic may be compressed. It is true if the user
+   * chose no codec.
+   */
   readonly mayCompress: boolean
-  /** Undefined for a pipe. */
+  /** A way to read the input in advance; undefined for a pipe. */
   readonly preview: FeedPreview | undefined
-  /** The records before a bad one are sent, as by a producer, so the preview only shows how old they are. */
+  /**
+   * Whether the records before an invalid one are sent, as by a producer. The preview then only
+   * shows how old the records are.
+   */
   readonly keepsEarlier?: boolean
-  /** The records are sent again, and not restored, so nobody expects them to keep their partitions. */
+  /**
+   * Whether the records are replayed and not restored, so that no note reports those that change
+   * their partition.
+   */
   readonly isReplay?: boolean
   /** The same records in their batches, which are sent instead if every record keeps its partition. */
   readonly batches?: BatchFeed | undefined
@@ -70,8 +87,9 @@ export function appendToTopic(
 }
 
 /**
- * {@link appendToTopic} for records that were stored before, into a topic that keeps them. Throws as
- * {@link DestinationTopic.check}.
+ * Like {@link appendToTopic}, for records that were stored before and keep their timestamps. It
+ * first makes sure that the topic accepts them, and that its retention will not delete them. Throws
+ * as {@link DestinationTopic.check}.
  */
 export function copyToCluster(
   target: TopicTarget,
@@ -181,7 +199,10 @@ export function rehearseCopy(
   })
 }
 
-/** Joins the checks of the destination with those of the input. */
+/**
+ * Runs the checks before a copy: those of the destination topic, and those of the input against the
+ * topic's configs.
+ */
 class CopyChecks {
   /** The options with which the topic accepts the input, as the latest check has found them. */
   accepted: TopicAppendOptions

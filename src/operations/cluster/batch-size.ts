@@ -7,14 +7,24 @@ import { rewriteBatch } from '../../records/rewrite.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import { DEFAULT_BATCH_BYTES, grownBatchBytes } from '../append/batch-growth.ts'
 
+/** The topic configs that limit the size of a batch. */
 export const SIZE_LIMITS = ['max.message.bytes', 'segment.bytes', 'internal.segment.bytes']
 
-/** A request has only one batch of a partition, so small batches limit its speed. Two of these still fit one request. */
+/**
+ * The preferred batch size. A request has only one batch of a partition, so small batches limit its
+ * speed. Two of these still fit one request.
+ */
 const LARGE_BATCH_BYTES = 480 * 1024
-/** The threads of the codec pool need several batches from each piece of the input. */
+/**
+ * The preferred batch size if a pool of threads compresses the batches. The threads need several
+ * batches from each chunk of the input.
+ */
 const POOLED_BATCH_BYTES = 64 * 1024
 
-/** The largest batch that a topic accepts; Infinity if the configs do not tell. */
+/**
+ * Returns the size of the largest batch that a topic accepts; Infinity if the configs have no
+ * limit.
+ */
 export function maxBatchBytes(configs: ConfigProperties): number {
   return Math.min(...SIZE_LIMITS.map((name) => Number(configs[name] ?? Infinity)))
 }
@@ -22,7 +32,7 @@ export function maxBatchBytes(configs: ConfigProperties): number {
 /** Some records of a batch that was split. */
 export interface BatchPart {
   readonly bytes: Buffer
-  /** The index of its first record in that batch. */
+  /** The index of the part's first record in the original batch. */
   readonly start: number
   readonly count: number
 }
@@ -37,14 +47,16 @@ export class BatchSize {
     this.#isFixed = isFixed
   }
 
-  /** The size that the user has given. Batches neither grow beyond it, nor are they split. */
+  /** Uses the size that the user has given. Batches neither grow beyond it, nor are they split. */
   static fixed(bytes: number): BatchSize {
     return new BatchSize(bytes, true)
   }
 
   /**
-   * @param topic.configs are empty if they are unknown; a refusal then shows the limit
-   * @param topic.partitions how many are written to at the same time
+   * Chooses a size within the topic's limits.
+   * @param topic.configs empty if they are unknown; a refusal then shows the limit
+   * @param topic.partitions the number of partitions that are written to at the same time
+   * @param topic.usesPool whether a pool of threads compresses the batches
    */
   static within(topic: {
     readonly configs: ConfigProperties
@@ -59,27 +71,37 @@ export class BatchSize {
     return new BatchSize(maxBytes, false)
   }
 
-  /** A batch grows to this size while earlier ones of its partition are not acknowledged. A larger record has its own batch. */
+  /**
+   * The size to which a batch grows while earlier batches of its partition are unacknowledged. A
+   * larger record has its own batch.
+   */
   get maxBytes(): number {
     return this.#maxBytes
   }
 
-  /** A batch of this size waits for no more input if its partition is idle, so slow input is not delayed by large batches. */
+  /**
+   * The size at which a batch is sent if its partition is idle, so that slow input is not delayed
+   * by large batches.
+   */
   get enoughBytes(): number {
     return this.#isFixed ? this.#maxBytes : Math.min(this.#maxBytes, DEFAULT_BATCH_BYTES)
   }
 
-  /** The memory in which a batch begins. A size that the user gives may be far more than each partition gets. */
+  /**
+   * The size of a batch's initial buffer. It is capped for a fixed size, which may be far more than
+   * each partition gets.
+   */
   get memoryBytes(): number {
     return this.#isFixed ? Math.min(this.#maxBytes, DEFAULT_BATCH_BYTES) : this.#maxBytes
   }
 
   /**
-   * Divides a batch. Each record keeps its sequence number, so the batches that follow stay valid.
+   * Splits a batch. Each record keeps its sequence number, so the batches that follow stay valid.
    *
    * Kafka: clients/producer/internals/ProducerBatch.java, split
    *
-   * @param wantedBytes undefined if the leader has found it too large, which makes later ones smaller too
+   * @param wantedBytes the size of the parts; undefined if the leader has refused the batch as too
+   * large, which makes later batches smaller too
    * @returns undefined for a fixed size, and for a single record
    */
   split(bytes: Buffer, wantedBytes?: number): BatchPart[] | undefined {

@@ -7,11 +7,14 @@ import type { TopicSelection } from '../../sources/locate/topic-selection.ts'
 
 export interface TopicsChoice {
   readonly topics: TopicSelection
-  /** The only partition of each topic. */
+  /** The only partition to read of each topic; undefined for all. */
   readonly partition: number | undefined
 }
 
-/** Finds the chosen partitions of a cluster. It creates no topic. */
+/**
+ * Finds the partitions of a running cluster that the user has chosen, by the names or regular
+ * expressions of topics. It creates no topic.
+ */
 export class ChosenPartitions {
   readonly #cluster: Cluster
   readonly #choice: TopicsChoice
@@ -22,8 +25,8 @@ export class ChosenPartitions {
   }
 
   /**
-   * Those that there are now, in the order of topics and numbers.
-   * @throws BrokerRefusedError for a name or an expression that finds nothing
+   * Returns the chosen partitions that exist now, ordered by topic and number.
+   * @throws BrokerRefusedError for a name or an expression that matches nothing
    */
   async first(): Promise<readonly TopicPartition[]> {
     const cluster = this.#cluster
@@ -44,8 +47,8 @@ export class ChosenPartitions {
   }
 
   /**
-   * Those that one more lookup finds. Throws BrokerRefusedError if a topic was replaced, unless the
-   * client outlives its topics.
+   * Looks the chosen partitions up again, without retries, for a reader that follows. Throws
+   * BrokerRefusedError if a topic was replaced, unless the client has `outlivesTopics`.
    */
   async later(): Promise<readonly TopicPartition[]> {
     const cluster = this.#cluster
@@ -58,7 +61,10 @@ export class ChosenPartitions {
     return all.flat().filter(this.#hasNumber)
   }
 
-  /** All partitions that the user may see, if an expression needs them. */
+  /**
+   * Lists all partitions that the user may see. The list is empty unless the choice has a regular
+   * expression.
+   */
   async #listed(): Promise<readonly Place[]> {
     if (!this.#choice.topics.hasExpressions) return []
     const { topics } = await readAllMetadata(this.#cluster)
@@ -75,7 +81,10 @@ export class ChosenPartitions {
     partition === (this.#choice.partition ?? partition)
 }
 
-/** The fetches report a cluster or a topic that stays away. */
+/**
+ * Turns a missing topic or a retriable error into an empty result. If the problem lasts, the
+ * fetches report it.
+ */
 function noneForNow(error: unknown): never[] {
   if (error instanceof TopicGoneError || (isOfCluster(error) && isRetriable(error))) return []
   throw error

@@ -4,7 +4,11 @@ import { isOfCluster } from '../../client/refusal.ts'
 import { mapInChunks } from '../../base/concurrency/map-in-chunks.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 
-/** Commits the offsets of each group, whatever becomes of the others. @returns the error of each group that failed, by its id */
+/**
+ * Commits offsets for several groups in a running cluster. The failure of one group does not stop
+ * the others.
+ * @returns the error of each group that failed, keyed by group id
+ */
 export async function commitToCluster(
   cluster: Cluster,
   offsets: readonly (OffsetToCommit & { readonly groupId: string })[],

@@ -1,3 +1,9 @@
+/**
+ * Plans how a command creates or configures the topic that it sends stored records to, and applies
+ * that plan. A new topic inherits the compaction and retention of the records' source where it can,
+ * and has its retention turned off if that would delete the records. The plan is validated with the
+ * cluster before anything changes.
+ */
 import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../client/list-offsets.ts'
 import { type Cluster, isRetriable } from '../../client/cluster.ts'
 import { refusal, unlessRefused } from '../../client/refusal.ts'
@@ -31,41 +37,52 @@ import type { InputSurvey } from './input-survey.ts'
 import type { SourceCompaction } from './source-compaction.ts'
 
 export interface TopicOptions {
-  /** The only partition that is written to. */
+  /** The only partition that is written to; undefined for all. */
   readonly partition?: number | undefined
-  /** A missing topic gets so many, and an existing one must have them. */
+  /**
+   * The partition count of `--partitions`. A missing topic is created with it, and an existing
+   * topic must have it.
+   */
   readonly partitions?: number | undefined
-  /** Those of `--config`. */
+  /** The configs that the user gave with `--config`. */
   readonly configs: ConfigProperties
   readonly sourceCompaction?: SourceCompaction | undefined
   readonly sourceRetention?: SourceRetention | undefined
-  /** It has seen the whole input, or what has arrived of a pipe. */
+  /** A summary of the whole input, or of the part of a pipe that has arrived. */
   readonly survey: InputSurvey
   readonly now: () => bigint
   readonly onNote: (text: string) => void
 }
 
-/** A topic as it is, or as it will be. */
+/** The state of the destination topic, either as planned or after the plan was applied. */
 export interface TopicState {
-  /** The command creates the topic. */
+  /** Whether the command creates the topic. */
   readonly isNew: boolean
   /** How many partitions are written to; undefined if the cluster does not tell that before it has created the topic. */
   readonly partitions: number | undefined
-  /** Undefined if the user may not see the configs. */
+  /** The configs as the cluster describes them; undefined if the user may not see them. */
   readonly described: TopicConfigs | undefined
   /** The configs that the command sets. */
   readonly changes: ConfigProperties
-  /** The names of the limits with which the user has accepted that records are deleted. */
+  /**
+   * The names of the retention limits under which the user has accepted that records are deleted.
+   */
   readonly accepted: readonly string[]
-  /** Present if the command turns retention off. */
+  /**
+   * The retention that the topic would otherwise have had. It is present if the command turns
+   * retention off.
+   */
   readonly formerRetention?: FormerRetention | undefined
-  /** Why the retention of a new topic stays on. */
+  /** The reason why the retention of a new topic could not be turned off. */
   readonly objection?: string | undefined
 }
 
-/** What a command would make of a topic. Only {@link apply} changes the cluster. */
+/** The state that a topic would have after the command. Only {@link apply} changes the cluster. */
 export interface TopicPlan extends TopicState {
-  /** @returns undefined if another client has created the topic meanwhile */
+  /**
+   * Creates or configures the topic.
+   * @returns the actual state; undefined if another client has created the topic meanwhile
+   */
   readonly apply: () => Promise<TopicState | undefined>
 }
 
@@ -75,8 +92,10 @@ export function knownConfigs({ described, changes }: TopicState): ConfigProperti
 }
 
 /**
- * @throws BrokerRefusedError for a config that is invalid or forbidden, and if the cluster keeps failing; InvalidArgumentError if
- * the options do not fit the topic, or could remove records that it has
+ * Plans the creation of a missing topic, or the config changes of an existing one.
+ * @throws BrokerRefusedError for a config that is invalid or forbidden, and if the cluster keeps
+ * failing; InvalidArgumentError if the options do not fit the topic, or could remove records that
+ * it has
  */
 export async function planTopic(
   cluster: Cluster,
@@ -87,7 +106,10 @@ export async function planTopic(
   return plan(cluster, name, options)
 }
 
-/** A new topic gets all its configs with its creation, because the ACLs of a producer allow no later change. */
+/**
+ * Plans a new topic. It gets all its configs at its creation, because the ACLs of a producer allow
+ * no later change.
+ */
 async function planCreation(
   cluster: Cluster,
   name: string,
@@ -104,7 +126,10 @@ async function planCreation(
     if (isAskedFor || !isForbidden(error)) throw error
   })
   let changes = given
-  /** @returns why the cluster does not take the configs */
+  /**
+   * Adds configs to the plan if the cluster accepts them, and otherwise returns the cluster's
+   * reason.
+   */
   const add = async (more: ConfigProperties): Promise<string | undefined> => {
     const all = { ...changes, ...more, ...given }
     const objection = await objectionTo(validate(all).then((result) => (planned = result)))
@@ -205,7 +230,8 @@ async function planChanges(
     partitions: length,
     described: current && { ...current, effective: { ...before, ...changes } },
     changes,
-    // Whoever changes a limit of an existing topic may well want the records kept.
+    // A user who changes a limit of an existing topic may still want the records kept, so the
+    // previous values decide what is accepted.
     accepted: acceptedLimits(given, before ?? {}),
   }
   return {
@@ -224,7 +250,10 @@ async function planChanges(
   }
 }
 
-/** Turns off the retention of a new topic for a record of a pipe that has come later. The result may have an objection. */
+/**
+ * Turns off the retention of a topic that the command has created, when a later record of a pipe
+ * needs that. If the cluster refuses, the result has an `objection`.
+ */
 export async function turnRetentionOff(
   cluster: Cluster,
   name: string,
@@ -241,7 +270,10 @@ export async function turnRetentionOff(
   }
 }
 
-/** Some services accept a config, and then cap or ignore it. */
+/**
+ * Returns the state after retention was turned off, with an `objection` if a limit remains. Some
+ * services accept a config, and then cap or ignore it.
+ */
 function afterTurningOff(
   topic: TopicState,
   off: ConfigProperties,
@@ -264,7 +296,10 @@ export function sharingPartitions(
   return Number(retentionIn(sourceRetention?.configs)['retention.bytes']) >= 0 ? (count ?? 1) : 1
 }
 
-/** Changes configs, and waits until the leaders know that. @returns what they then describe; undefined if `before` is */
+/**
+ * Changes configs, and waits until the leaders have applied the change.
+ * @returns the configs that the leaders then describe; undefined if `before` is undefined
+ */
 async function setConfigs(
   cluster: Cluster,
   topic: string,
@@ -276,7 +311,7 @@ async function setConfigs(
   return before && awaitTopicConfigs(cluster, topic, before, changes)
 }
 
-/** Whether ACLs or a policy stand against a request that is valid. */
+/** Whether ACLs or a policy have refused a request that is valid. */
 function isForbidden(error: unknown): error is BrokerRefusedError {
   return (
     error instanceof BrokerRefusedError &&

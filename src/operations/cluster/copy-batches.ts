@@ -1,3 +1,7 @@
+/**
+ * The fast path of a copy to a running cluster. If every record keeps its partition, whole batches
+ * are sent instead of single records.
+ */
 import assert from 'node:assert/strict'
 import { highest } from '../../base/collections/highest.ts'
 import type { Cluster } from '../../client/cluster.ts'
@@ -20,12 +24,16 @@ export interface CopiedBatches {
   readonly limit: ThroughputLimit | undefined
 }
 
-/** A source of batches, as `RecordFeed` is one of records. It passes them to `send`, and ends with it. */
+/**
+ * A source of batches, as `RecordFeed` is one of records. It passes the batches to `send`, and
+ * resolves when `send` has.
+ */
 export type BatchFeed = (send: (batches: CopiedBatches) => Promise<void>) => Promise<void>
 
 /**
- * Sends the batches of each reader to the partition of the same number. After a failure it waits for the batches that were read.
- * @param totals is filled by partition number as batches are acknowledged
+ * Sends the batches of each reader to the partition of the same number. After a failure it still
+ * waits for the batches that were read.
+ * @param totals receives the totals, indexed by partition number, as batches are acknowledged
  */
 export async function copyBatches(
   cluster: Cluster,
@@ -69,7 +77,10 @@ export async function copyBatches(
   await sendInTurns(topic, transfers, { openCount, limit }).finally(flush)
 }
 
-/** Some producers leave the largest timestamp out of the header. */
+/**
+ * Returns the largest timestamp of a batch. It decodes the records if the header lacks it, as with
+ * some producers.
+ */
 function maxTimestampOf({ whole, records }: SourceBatch): bigint {
   let max = whole?.maxTimestamp ?? NO_TIMESTAMP
   if (max < 0n) for (const { timestamp } of records()) max = highest(max, timestamp)

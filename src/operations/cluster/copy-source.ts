@@ -27,11 +27,13 @@ const SOURCE_HINT =
   "--from-bootstrap-server names the source, and its login and TLS are in the file of --from-command-config; all other flags are the destination's"
 
 /**
- * Opens a topic as the source of a copy. It has connections of its own, because a broker answers the requests of one
- * connection in turn. Throws BrokerUnreachableError, BrokerRefusedError.
+ * Opens a topic of a running cluster as the source of the `copy` command. The source has
+ * connections of its own, because a broker answers the requests of one connection in turn. Throws
+ * BrokerUnreachableError, BrokerRefusedError.
  *
- * @param from has the connection to the topic's cluster, unless that is the cluster of `to`, and says whether the copy leaves out
- *   records by their contents
+ * @param from.connection the options for the topic's cluster; undefined if that is the cluster of
+ * `to`
+ * @param from.isFiltered whether the copy leaves out records by their contents
  */
 export async function openCopySource(
   from: {
@@ -88,8 +90,9 @@ export async function openCopySource(
 }
 
 /**
- * The earliest timestamp with which a partition begins. A record that is much older has arrived late, as a dead letter does, and
- * the source keeps it for as long as the records before it.
+ * Returns the earliest of the timestamps of the partitions' first records. A record that is much
+ * older has arrived late, as a dead letter does, and the source keeps it for as long as the records
+ * before it.
  */
 async function firstTimestampOf(cluster: Cluster, places: readonly Place[]): Promise<bigint> {
   const first = { timestamp: 0n }
@@ -100,14 +103,18 @@ async function firstTimestampOf(cluster: Cluster, places: readonly Place[]): Pro
     .reduce((least, time) => (time < 0n ? least : lowest(least, time)), MAX_INT64)
 }
 
-/** The client's hints name the flags of the destination, which would get the source's password from a user who followed them. */
+/**
+ * Rethrows a connection error of the source with a hint about the source's flags. The client's own
+ * hints name the flags of the destination, which would get the source's password from a user who
+ * followed them.
+ */
 function throwAsSource(error: unknown): never {
   if (!(error instanceof KafkatsError)) throw error
   const ofFile = error instanceof InvalidConfigError ? (error.hint ?? []) : []
   throw Object.assign(error, { hint: [SOURCE_HINT, ofFile].flat().join('; ') })
 }
 
-/** Undefined if the topic is not compacted. */
+/** Returns the compaction configs of a topic, or undefined if it is not compacted. */
 function compactionOf({ effective, own }: TopicConfigs): SourceCompaction | undefined {
   const policy = effective[POLICY]
   if (policy === undefined || !hasPolicy(effective, 'compact')) return undefined

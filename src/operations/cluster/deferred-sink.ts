@@ -3,8 +3,9 @@ import { HoldingSink } from '../append/holding-sink.ts'
 import type { RecordSink } from '../append/sink.ts'
 
 /**
- * A sink that is opened when its first rows are to be appended, so that they can decide how.
- * @param onEarly is shown the rows that arrive before that
+ * Returns a record sink that buffers its first rows, and calls `open` for the real sink only when
+ * they are to be appended. The first records of a pipe can thus decide how the topic is created.
+ * @param onEarly receives the rows that arrive before the sink is open
  */
 export function deferredSink(
   onEarly: (rows: InputRows) => void,

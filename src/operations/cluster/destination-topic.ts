@@ -1,3 +1,11 @@
+/**
+ * Keeps a command from sending records with old timestamps to a topic whose retention would delete
+ * them at once.
+ *
+ * Retention deletes a log from its start, so an old record is safe in a partition where recent
+ * records precede it. The "preceding records" below are that knowledge about each partition
+ * (operations/cluster/preceding-records.ts).
+ */
 import type { Cluster } from '../../client/cluster.ts'
 import {
   type FormerRetention,
@@ -31,22 +39,32 @@ import {
 } from './configure-topic.ts'
 import { listPrecedingRecords } from './preceding-records.ts'
 
-/** Is shown a row and the index of its partition among those that are written to, which is undefined if chance decides that. */
+/**
+ * Receives a row of the input and the index of its partition among those that are written to. The
+ * index is undefined if the partition is chosen at random.
+ */
 export type OnPlaced = (table: InputTable, row: number, partition: number | undefined) => void
 
 export interface DestinationOptions extends TopicOptions {
   readonly compressionType: CompressionType
-  /** Records that retention would delete are sent. A topic that the command creates still keeps them if it can. */
+  /**
+   * Whether records are sent even if retention would delete them. A topic that the command creates
+   * still keeps them if it can.
+   */
   readonly acceptLoss: boolean
   /**
-   * Throws if the topic would reject a record with these configs, which are undefined if the user may not see them.
-   * @param plannedPartitions those of a topic that is still missing
+   * Throws if the topic would reject a record with these configs, which are undefined if the user
+   * may not see them.
+   * @param plannedPartitions the partition count that a topic which is still missing would get
    */
   readonly check: (
     configs: ConfigProperties | undefined,
     plannedPartitions?: number,
   ) => Promise<void>
-  /** Reads the input once more after {@link check}, and tells where each record would go. A pipe has none. */
+  /**
+   * Reads the input once more after {@link check}, and reports the partition that each record would
+   * go to. It is undefined for a pipe.
+   */
   readonly place?: ((partitions: number, onPlaced: OnPlaced) => Promise<void>) | undefined
 }
 
@@ -57,7 +75,7 @@ export interface CheckedDestination {
   readonly open: () => Promise<DestinationTopic>
 }
 
-/** What the leaders have said about preceding records holds for at least so long. */
+/** The minimum time for which a listing of the preceding records is reused. */
 const MIN_LISTING_MS = 1000n
 
 /**
@@ -69,7 +87,10 @@ export class DestinationTopic {
   readonly name: string
   readonly #options: DestinationOptions
   #state: TopicState
-  /** Undefined until an old record is found. */
+  /**
+   * Which partitions have recent records that protect older ones. It is undefined until the input
+   * has an old record.
+   */
   #preceding: PrecedingRecords | undefined
   #listedAtMs = 0n
 
@@ -86,8 +107,10 @@ export class DestinationTopic {
   }
 
   /**
-   * The only way to a destination, so that nothing is created or configured before the checks.
-   * @throws InvalidArgumentError if the topic would not keep its own records or those of the input, and BrokerRefusedError
+   * Plans the topic, and checks the input against it. This is the only way to get a destination, so
+   * that nothing is created or configured before the checks.
+   * @throws InvalidArgumentError if the topic would not keep its own records or those of the input,
+   * and BrokerRefusedError
    */
   static async check(
     cluster: Cluster,
@@ -118,12 +141,19 @@ export class DestinationTopic {
     return this.#state.isNew
   }
 
-  /** Undefined unless retention was turned off. */
+  /**
+   * The retention that the topic would otherwise have had; undefined unless retention was turned
+   * off.
+   */
   get formerRetention(): FormerRetention | undefined {
     return this.#state.formerRetention
   }
 
-  /** The sink through which the records go. It throws InvalidArgumentError for records of a pipe that would not stay. */
+  /**
+   * Wraps the sink through which the records go. The wrapper buffers rows while the cluster must be
+   * asked or changed for them, and throws InvalidArgumentError for records of a pipe that retention
+   * would delete.
+   */
   guard(sink: RecordSink): RecordSink {
     const { mustWait, wait } = this.#gate(() => sink.flush())
     return new HoldingSink(sink, {
@@ -140,7 +170,8 @@ export class DestinationTopic {
     flush: () => Promise<void>,
   ): (maxTimestamp: bigint, partition: number) => Promise<void> | undefined {
     const { mustWait, wait } = this.#gate(flush)
-    // A batch stays if an older one of its partition does, so most batches need no check.
+    // Retention keeps a batch if it keeps an older one of the same partition, so most batches need
+    // no check.
     const oldestAdmitted: bigint[] = []
     const check = async (time: bigint, partition: number): Promise<void> => {
       while (mustWait({ oldestTime: time, bytes: 0 })) await wait()
@@ -153,7 +184,10 @@ export class DestinationTopic {
         : undefined
   }
 
-  /** `mustWait` says whether the cluster has to be asked or changed before some records are sent, and `wait` does that. */
+  /**
+   * Returns two functions: `mustWait` says whether the cluster has to be asked or changed before
+   * some records are sent, and `wait` does that.
+   */
   #gate(flush: () => void | Promise<void>): {
     readonly mustWait: (extent: Extent) => boolean
     readonly wait: () => Promise<void>
@@ -163,7 +197,7 @@ export class DestinationTopic {
       mustWait: (extent) => check(extent),
       wait: async () => {
         if (this.#mayFollow) {
-          // The leaders must know the earlier records of this command.
+          // The leaders must have the earlier records of this command before they are asked.
           await flush()
           await this.#listPreceding()
         } else {
@@ -174,7 +208,10 @@ export class DestinationTopic {
     }
   }
 
-  /** Must see each row behind {@link guard} before it is sent. It throws InvalidArgumentError for an old one that would not stay. */
+  /**
+   * Throws InvalidArgumentError for an old row that retention would delete. Call it for each row
+   * that has passed {@link guard}, before the row is sent.
+   */
   readonly admit = (table: RowTimes, row: number, partition: number | undefined): void => {
     if (this.#preceding?.isLost(table, row, partition) === true)
       throw this.#refusalOfRow('the remaining records were not sent', table, row, partition)
@@ -185,12 +222,21 @@ export class DestinationTopic {
     return knownConfigs(this.#state)
   }
 
-  /** Whether old records may follow recent ones. A new topic has its retention turned off for them instead. */
+  /**
+   * Whether old records are allowed in partitions where recent ones precede them. A new topic has
+   * its retention turned off for them instead.
+   */
   get #mayFollow(): boolean {
     return !this.#state.isNew && this.#limits(Infinity).letsOldFollow
   }
 
-  /** @param ignored by default the limits that the user has accepted */
+  /**
+   * Returns the topic's retention limits.
+   * @param partitions the number of partitions that share the input's bytes; Infinity skips the
+   * size limit
+   * @param ignored the limits to leave out, by default those under which the user has accepted a
+   * loss
+   */
   #limits(
     partitions: number,
     ignored = this.#options.acceptLoss ? RETENTION : this.#state.accepted,
@@ -204,7 +250,7 @@ export class DestinationTopic {
     const { described, partitions } = this.#state
     if (partitions !== undefined)
       await check(described?.effective, isMissing ? partitions : undefined)
-    // A pipe may be endless.
+    // The size limit is not checked for a pipe, which may be endless.
     const hasSize = place !== undefined && isStoredUncompressed(compressionType, this.configs)
     const limits = this.#limits(hasSize ? (partitions ?? Infinity) : Infinity)
     const excess = this.#mayFollow ? limits.findTooMany(survey.bytes) : limits.findExcess(survey)
@@ -234,12 +280,16 @@ export class DestinationTopic {
     return (this.#preceding = listed)
   }
 
-  /** Returns a check of the rows that arrive, which says whether the cluster must be asked first. */
+  /**
+   * Returns a check for each group of rows that arrives. The check returns true if the cluster must
+   * be asked or changed first, and throws for rows that retention would delete.
+   */
   #arrivalCheck(): (extent: Extent) => boolean {
     const { isNew, partitions = 1, formerRetention, objection, accepted } = this.#state
     const { acceptLoss, now, onNote } = this.#options
     const mayTurnOff = isNew && formerRetention === undefined && objection === undefined
-    // A topic with a size limit is often fed by an endless pipe, so only a created one counts the bytes.
+    // A topic with a size limit is often fed by an endless pipe, so the bytes count only for a
+    // topic that the command has created.
     const limits = mayTurnOff
       ? this.#limits(sharingPartitions(partitions, this.#options), accepted)
       : this.#limits(Infinity)
@@ -266,7 +316,10 @@ export class DestinationTopic {
     }
   }
 
-  /** Says so if the topic deletes records sooner than its source, and the user has not chosen that. */
+  /**
+   * Warns if the topic deletes records sooner than their source does, and the user has not chosen
+   * that.
+   */
   #noteLostConfigs(): void {
     const { sourceCompaction, sourceRetention, configs: given, onNote } = this.#options
     const { isNew, described } = this.#state
@@ -296,7 +349,10 @@ export class DestinationTopic {
     return this.#refusal(outcome, excess)
   }
 
-  /** No remedy changes an existing topic, because others may rely on its retention. */
+  /**
+   * Builds the error for records that retention would delete. No remedy in it changes an existing
+   * topic, because others may rely on its retention.
+   */
   #refusal(outcome: string, excess: Excess): RetentionError {
     const { isNew, described, objection } = this.#state
     const remedies = [

@@ -4,20 +4,21 @@ import type { TopicPartition } from '../../client/topic-partition.ts'
 import { changeNote } from '../../sources/read/change-notes.ts'
 import type { ReadEvent, SourcePass } from '../../sources/read/record-pass.ts'
 
-/** One topic id, from its first lookup on. */
+/** The state of a topic with one topic id, from its first lookup on. */
 interface FollowedTopic {
   readonly id: string
   readonly partitions: Set<number>
-  /** How many lookups have found it. */
+  /** The number of lookups that have found the topic. */
   foundCount: number
   isMissing: boolean
   isReplaced: boolean
 }
 
 /**
- * Keeps track of the topics of a reader that follows. The partitions of a missing topic rest. They
- * continue where they were if the same id is found again, because a broker whose metadata lags also
- * says that a topic is missing. A topic with another id is a new one.
+ * Tracks the deletion and re-creation of topics for a read with `--follow`. The partitions of a
+ * missing topic are paused. They continue where they were if the same topic id is found again,
+ * because a broker whose metadata lags also reports a topic as missing. A topic with another id is
+ * a new one.
  */
 export class FollowedTopics {
   readonly #byName = new Map<string, FollowedTopic>()
@@ -63,8 +64,10 @@ export class FollowedTopics {
   }
 
   /**
-   * Opens a pass that rests when it meets TopicGoneError, also while it is opened.
-   * @param follow false for a search before the pass that follows, which then ends without a note
+   * Opens the pass of a partition, which is one ordered read through it. The pass pauses after a
+   * TopicGoneError, also one during `open`, until a lookup finds the topic again.
+   * @param follow false for a preliminary search before the pass that follows; such a pass ends
+   * instead of pausing, without a note
    */
   async open(
     from: TopicPartition,

@@ -1,3 +1,8 @@
+/**
+ * Checks the input of a command against a topic of a running cluster before any record is sent, by
+ * running a leader's validation locally. A preview is a second reading of the input, and the survey
+ * is a summary with its extreme records (operations/cluster/input-survey.ts).
+ */
 import type { Cluster } from '../../client/cluster.ts'
 import { partitionsOfTopic } from '../../client/topic-partition.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
@@ -31,7 +36,9 @@ const LIMITS = [
   'message.timestamp.before.max.ms',
   'message.timestamp.after.max.ms',
 ]
-/** The header of a batch and the numbers before the key of its only record take at most so many bytes. */
+/**
+ * The most bytes that the header of a batch and the fields before the key of its only record take.
+ */
 const BATCH_OVERHEAD_BYTES = RECORD_BATCH_OVERHEAD + 8
 const SIZE_HINT = 'max.message.bytes counts the bytes after compression: try --compression zstd'
 
@@ -39,18 +46,21 @@ export interface InputCheck {
   readonly topic: string
   /** The effective configs of the topic; undefined if the user may not see them. */
   readonly configs: ConfigProperties | undefined
-  /** The topic is still missing, and would get so many. */
+  /** The partition count that the topic would get, if it is still missing. */
   readonly plannedPartitions?: number | undefined
   readonly nowMs: bigint
-  /** The survey has seen all records of the preview. Undefined for an input that is not checked, such as a pipe. */
+  /**
+   * The input, with a survey of all its records. It is undefined for an input that is not checked,
+   * such as a pipe.
+   */
   readonly input: { readonly preview: FeedPreview; readonly survey: InputSurvey } | undefined
 }
 
 /**
- * Throws what the topic or the chooser of its partitions would refuse a record of the input with. The input is read
- * once more only if that depends on compression.
+ * Throws the error with which the topic, or the chooser of its partitions, would refuse a record of
+ * the input. The input is read once more only if that depends on compression.
  *
- * @returns the options with which all of it is accepted
+ * @returns the options with which the whole input is accepted, which may have a smaller batch size
  */
 export async function checkInput<
   Options extends TopicAppenderOptions & { readonly chooser?: PartitionChooser | undefined },
@@ -82,8 +92,8 @@ export async function checkInput<
 }
 
 /**
- * Reads an input, and tells where each record would go.
- * @param placing undefined if the user has named the partition
+ * Reads an input, and reports the partition that each record would go to.
+ * @param placing the partitioner's factory; undefined if the user has named the partition
  */
 export async function placeInput(
   preview: FeedPreview,
@@ -98,7 +108,8 @@ export async function placeInput(
   },
   onPlaced: OnPlaced,
 ): Promise<void> {
-  // Two partitioners that draw the first and the last partition agree only where chance has no part.
+  // One partitioner always draws the first partition, and the other the last. They agree only on
+  // records whose partition is not random.
   const [low, high] = [0, 1 - Number.EPSILON].map((drawn) =>
     placing?.partitioner({ ...to, batchBytes, random: () => drawn }),
   )
@@ -140,9 +151,9 @@ export async function isPlacedAsInSource(
   }
 }
 
-/** Asks the checks of a leader about single records. */
+/** Runs a leader's validation on single records, with a topic's configs. */
 class TopicLimits {
-  /** A batch that is no larger before compression is accepted. */
+  /** The size before compression up to which a batch is certain to be accepted. */
   readonly safeBytes: number
   readonly #config: LogConfig
   readonly #check: InputCheck
@@ -188,7 +199,8 @@ class TopicLimits {
     } catch (error) {
       const named = namingInput(error, () => record.place, 1)
       if (!(named instanceof RecordTooLargeError)) throw named
-      // The consumers of an existing topic may rely on its limit.
+      // The hint does not suggest raising the limit of an existing topic, because its consumers may
+      // rely on it.
       const topic = this.#check.plannedPartitions === undefined ? 'a new topic' : 'the topic'
       const hint = `${SIZE_HINT}, or create ${topic} with --config max.message.bytes=…`
       throw Object.assign(named, { hint })

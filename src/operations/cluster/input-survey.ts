@@ -4,17 +4,25 @@ import type { InputPlace } from '../../records/input-place.ts'
 import type { InputRecord, InputRows, InputTable } from '../../records/input-table.ts'
 import { type Extent, extentOf } from '../append/retention-limits.ts'
 
+/**
+ * A record of the input that is kept for later checks, with its position in the input for error
+ * messages.
+ */
 export interface KeptRecord extends InputRecord {
   readonly timestamp: bigint
   readonly place: InputPlace
 }
 
-/** Keeps those records of an input that a topic would refuse first, whatever its configs are. */
+/**
+ * A summary of a command's input, for the checks before it is sent to a topic. It has the totals,
+ * and the records that a topic would refuse first, whatever its configs are: the largest, the
+ * oldest, the newest, and one without a key.
+ */
 export class InputSurvey implements Extent {
   oldestTime = MAX_INT64
   bytes = 0
   count = 0
-  /** Of the key, value and headers of the largest record. */
+  /** The size of the key, value and headers of the largest record; -1 before the first record. */
   largestBytes = -1
   #largest: KeptRecord | undefined
   #keyless: KeptRecord | undefined

@@ -1,7 +1,12 @@
 import type { OffsetRange } from '../../client/batch-fetcher.ts'
 import type { SourcePass } from '../../sources/read/record-pass.ts'
 
-/** The offset at which the last records of a range begin. Offsets have gaps, so ever larger pieces of its end are counted. */
+/**
+ * Returns the offset at which the last `last` records of a range begin, in a partition of a running
+ * cluster. Offsets can have gaps, so the records are counted in windows that move back from the end
+ * and double in size.
+ * @param read opens a read of a range
+ */
 export async function startOfLast(
   { startOffset: logStartOffset, endOffset = logStartOffset }: OffsetRange,
   last: number,

@@ -6,7 +6,12 @@ export class MovedRecords {
   #fromPartition: number | undefined
   #count = 0
 
-  /** @param to the partition that a partitioner chose; undefined if the user did */
+  /**
+   * Counts one record.
+   * @param from the name of the partition that the record came from, such as `orders-0`; undefined
+   * if it is unknown
+   * @param to the partition that a partitioner chose; undefined if the user chose it
+   */
   add(from: string | undefined, to: number | undefined): void {
     if (from !== this.#from) {
       this.#from = from
@@ -15,7 +20,7 @@ export class MovedRecords {
     if (to !== undefined && to !== (this.#fromPartition ?? to)) this.#count++
   }
 
-  /** Undefined if none has moved. */
+  /** The warning for the user; undefined if no record has changed its partition. */
   get note(): string | undefined {
     if (this.#count === 0) return undefined
     return `${this.#count} ${this.#count === 1 ? 'record' : 'records'} changed partition; "kafkats restore DIR --bootstrap-server HOST:PORT" keeps the partitions of a log directory`
