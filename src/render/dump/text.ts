@@ -18,7 +18,10 @@ import { formatTime, plural } from '../format.ts'
 import { escapeLine, escapeText } from '../../base/text/escape.ts'
 import { ByteEscapes } from '../../base/text/text-buffer.ts'
 
-/** Human-readable output: a head over columns, two lines a batch, a line an entry, within 80 columns unless numbers are huge. */
+/**
+ * The human-readable format of `dump`: a heading over columns, two lines for each batch, and one
+ * for each index entry. It fits 80 columns unless the numbers are huge.
+ */
 export const textFormat: DumpFormat = {
   begin(target) {
     const head = HEADS[target.kind]
@@ -30,6 +33,8 @@ export const textFormat: DumpFormat = {
     yield batchLines(item)
     if (!options.deep) return
     const { unproven } = item
+    // A damaged or misplaced batch has `unproven` if the dump was asked to show records that it
+    // cannot trust.
     const shown = unproven ?? (item.valid ? item.batch : undefined)
     if (shown === undefined) return
     let count = 0
@@ -67,7 +72,10 @@ function describe({ kind, baseOffset }: DumpTarget): string {
     : `${KIND_NAMES[kind]} from offset ${baseOffset}`
 }
 
-/** Cells of these widths, two blanks between them; positive is to the right, negative to the left. */
+/**
+ * Pads cells to these widths, with two spaces between them. A positive width aligns to the right,
+ * and a negative one to the left.
+ */
 function columns(widths: readonly number[], cells: readonly (string | bigint | number)[]): string {
   // The columns are fixed, because a file can have millions of entries, which are printed as they are read.
   return cells
@@ -176,7 +184,10 @@ function sizeOf(bytes: Buffer | null): string {
   return bytes === null ? 'null' : `${bytes.length} B`
 }
 
-/** UTF-8 with control characters made visible, so that no record can move the cursor; other bytes as base64. In pieces. */
+/**
+ * Yields bytes as text, in pieces. UTF-8 has its control characters escaped, so that no record can
+ * move the cursor, and other bytes are in base64.
+ */
 function* printable(bytes: Buffer | null): Generator<string | Buffer, void, void> {
   if (bytes === null) yield 'null'
   else if (isUtf8(bytes)) {
@@ -197,13 +208,16 @@ function visibleText(bytes: Buffer): string {
   })
 }
 
-/** {@link visibleText} for one text in pieces: it needs memory of its own, which small texts are not worth. */
+/**
+ * Returns a faster {@link visibleText} for the pieces of one large text. It allocates a buffer,
+ * which does not pay for a small text.
+ */
 function largeVisibleText(): (piece: Buffer) => string | Buffer {
   const escape = pieceEscaper(ASCII_ESCAPES)
   return (piece) => (isAscii(piece) ? escape(piece) : visibleText(piece))
 }
 
-/** {@link visibleText} of each character below U+0080 that it changes. */
+/** The escapes of {@link visibleText} for ASCII, as a table by byte. */
 const ASCII_ESCAPES = new ByteEscapes((code) => {
   const text = visibleText(Buffer.from([code]))
   return text.length === 1 ? undefined : text
@@ -215,7 +229,10 @@ const TXN_WIDTHS = [12, 14, 14, 18] as const
 const PRODUCER_WIDTHS = [10, 5, 13, 9, 11, -24] as const
 const EPOCH_WIDTHS = [10, 20] as const
 
-/** The heading of the entries; absent for files with batches. */
+/**
+ * The column headings for each kind of file that has entries. Files with batches use
+ * {@link BATCH_HEAD}.
+ */
 const HEADS: Readonly<Partial<Record<DumpKind, string>>> = {
   'offset-index': columns(OFFSET_WIDTHS, ['LAST OFFSET', 'POSITION']),
   'time-index': columns(TIME_WIDTHS, ['MAX TIMESTAMP', 'OFFSET']),

@@ -3,12 +3,15 @@ import { timestampText } from '../../sources/scan/segment-age.ts'
 import { formatBytes, formatCount, formatLogOffsets } from '../table.ts'
 import { repairText, type TextLength } from './result.ts'
 
-/** What a pass cleaned, then what changed on the disk. */
+/**
+ * Renders the result of the `compact` command: what the cleaner's pass removed, and then what
+ * changed on the disk.
+ */
 export function compactionText(pass: CompactionPass, length?: TextLength): string {
   return `${passText(pass)}\n${repairText(pass, length)}`
 }
 
-/** What keeps the rest of the log from being cleaned. */
+/** Returns the explanation of why the rest of the log cannot be cleaned. */
 function boundText(bound: CleanerBound): string {
   switch (bound.kind) {
     case 'active-segment':

@@ -6,7 +6,10 @@ import { namesText } from '../../internal-topics/placement/notes.ts'
 
 const MAX_SHOWN_RANGES = 20
 
-/** Which records go from each partition, and where they may still be. A note that several partitions have is printed once. */
+/**
+ * Renders the result of the `erase` command: which records are erased from each partition, and
+ * notes on where copies of them may remain. A note that several partitions have is printed once.
+ */
 export function erasureText(results: readonly EraseResult[], length: TextLength = {}): string {
   const { width = 80 } = length
   const line = (text: string): string => `${wrap(text, width)}\n`

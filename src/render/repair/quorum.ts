@@ -4,7 +4,11 @@ import { sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import { repairText, type TextLength } from './result.ts'
 
-/** The result of `recover --only-voter`: the repair, what becomes of the partitions, and how to start the cluster. */
+/**
+ * Renders the result of `recover --only-voter`, which makes one node the only voter of a KRaft
+ * quorum that has lost its majority: the repair, its effect on the partitions, and how to start the
+ * cluster.
+ */
 export function revivalText(result: QuorumRevival, layout: TextLength = {}): string {
   const { width = 80 } = layout
   const { voter, wasOnlyVoter, source, epoch, warnings, losses, strays, mayLackLeader } =

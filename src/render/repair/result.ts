@@ -1,3 +1,7 @@
+/**
+ * Renders the result of a command that changes one partition, such as `recover`, `reindex` or
+ * `truncate`. The same text serves for a dry run and for the plan before a confirmation.
+ */
 import { basename } from 'node:path'
 import {
   type ChangedFile,
@@ -19,19 +23,28 @@ const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   rewritten: 'rewritten',
 }
 
-/** How long a text may be. */
+/** The options for the text of a repair. */
 export interface TextLength {
-  /** Lists all files and findings. */
+  /** Whether all files and findings are listed. */
   readonly isVerbose?: boolean
-  /** The plan stands before a question, so it does not say that nothing was touched. */
+  /**
+   * Whether the text is a plan that precedes a request for confirmation. It then does not say that
+   * nothing was touched.
+   */
   readonly isQuestion?: boolean
-  /** Of a line with a reason; 80 by default. */
+  /** The width at which long lines are wrapped, 80 by default. */
   readonly width?: number
-  /** Whether advice is still to be given. The results of several partitions have it once. */
+  /**
+   * Returns whether a piece of advice has not been printed yet, so that the results of several
+   * partitions give it only once.
+   */
   readonly isNew?: (advice: string) => boolean
 }
 
-/** The result of a command that repairs, cuts or removes. */
+/**
+ * Returns the text for one partition: its offsets, the findings, the changed files, and what was or
+ * would be lost.
+ */
 export function repairText(
   result: RepairResult,
   { isVerbose = false, isQuestion = false, width = 80, isNew = () => true }: TextLength = {},
@@ -78,7 +91,11 @@ function removedText({ firstOffset, lastOffset, records }: RemovedRecords, dryRu
   return `${count} ${verb} removed, at ${formatOffsets(firstOffset, lastOffset)}.`
 }
 
-/** Files with the same finding are counted. Of many segments the first and the last are shown, and all that concerns other files. */
+/**
+ * Returns the findings in short. Files with the same finding are merged into one line. Of many
+ * lines about whole segments only the first two and the last are shown, whereas all other findings
+ * are.
+ */
 function shortFindings(findings: readonly RepairFinding[], width: number): string[] {
   const merged = [...Map.groupBy(findings, ({ message }) => message).values()].flatMap(
     ([first, ...others]) => {
@@ -102,9 +119,10 @@ function shortFindings(findings: readonly RepairFinding[], width: number): strin
 }
 
 /**
- * Compaction leaves hundreds of files that were deleted from the log before, and all have the same fate: they become one.
+ * Merges the entries about `.deleted` files into one. Compaction can leave hundreds of such files,
+ * and a repair treats them all alike.
  *
- * @param totals what the one has instead of what the first of them has
+ * @param totals returns the fields in which the merged entry differs from the first of those files
  */
 function withDeletedTogether<T extends { readonly file: string }>(
   all: readonly T[],
@@ -117,7 +135,7 @@ function withDeletedTogether<T extends { readonly file: string }>(
   return [...others, { ...first, ...totals(old), file: `${old.length} files *${DELETED_SUFFIX}` }]
 }
 
-/** Null if none has a size. */
+/** Returns the sum of the sizes, or null if all of them are null. */
 function sumOf(sizes: readonly (number | null)[]): number | null {
   return sizes.reduce((sum, size) => (size === null ? sum : (sum ?? 0) + size), null)
 }

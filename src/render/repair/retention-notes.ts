@@ -1,10 +1,11 @@
+/** Words the warnings and notes that the `retain` command prints around its plan. */
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { KeptLog, RetentionOutlook } from '../../operations/repair/retention-outlook.ts'
 import { formatBytes } from '../format.ts'
 import type { RepairCommandText } from '../../sources/hints.ts'
 
-/** The sentences that come before a plan of retention and its question. */
+/** Returns the warnings that are printed before a retention plan and the request to confirm it. */
 export function retentionWarnings(outlook: RetentionOutlook, command: RepairCommandText): string[] {
   const { metadataErrors } = outlook
   const remedy =
@@ -37,7 +38,7 @@ export function retentionWarnings(outlook: RetentionOutlook, command: RepairComm
   ]
 }
 
-/** Sentences on what holds the space that a plan does not free, and on what would free it. */
+/** Returns notes on what occupies the space that the plan does not free, and on how to free it. */
 export function heldSpaceNotes(outlook: RetentionOutlook, command: RepairCommandText): string[] {
   return [
     ...sized(

@@ -1,3 +1,7 @@
+/**
+ * Renders the result of the `retain` command for several partitions. A pass is the retention of one
+ * partition, and a spared partition is one from which nothing is removed.
+ */
 import { basename } from 'node:path'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { RetentionOutcome, SparedPartition } from '../../operations/repair/retain-all.ts'
@@ -9,6 +13,7 @@ import { renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
 import { repairText, type TextLength } from './result.ts'
 
+/** The heading for each reason why a partition was spared. */
 const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
   'within-limits': 'Within their limits',
   'no-limit': 'Without a known limit, which --config sets',
@@ -22,12 +27,17 @@ const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
 const ABOVE_LIMIT = 'Above retention.bytes, but without a whole segment to remove'
 
 interface RetentionLayout extends TextLength {
-  /** The backups are in the partition directories. */
+  /**
+   * Whether the backups are in the partition directories, so that removing segments frees no space.
+   */
   readonly keepsSpace: boolean
   readonly tableWidth: number
 }
 
-/** What each topic frees, the largest first, and why the others free nothing. */
+/**
+ * Returns a table of the space that each topic frees, the largest first, and the reasons why the
+ * other topics free nothing.
+ */
 export function retentionText(
   outcomes: readonly RetentionOutcome[],
   layout: RetentionLayout,
@@ -71,7 +81,10 @@ export function isPrintedInFull(pass: RetentionPass, { isVerbose }: TextLength):
   return isVerbose === true || needsAttention(pass)
 }
 
-/** Whether more happens than that old segments go: recovery cuts the log, or a finding concerns the whole partition. */
+/**
+ * Whether a pass does more than remove old segments: recovery truncates the log, or a finding
+ * concerns the whole partition.
+ */
 function needsAttention(pass: RetentionPass): boolean {
   return (
     (pass.recordsRemoved ?? 0) > 0 ||

@@ -1,3 +1,7 @@
+/**
+ * Renders the result of `recover --salvage`, which copies the intact batches of a damaged partition
+ * into a new directory.
+ */
 import { basename, resolve } from 'node:path'
 import type { Replacement, SalvageResult } from '../../operations/repair/salvage.ts'
 import { formatLogOffsets, plural } from '../format.ts'
@@ -6,7 +10,7 @@ import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
 const MAX_DUMP_COMMANDS = 5
 
-/** What was copied and what is missing. */
+/** Returns the text that says what was copied and what is missing. */
 export function salvageText(result: SalvageResult): string {
   const { salvaged, batches, bytes, lostBytes, missingOffsets, correctedFields, dryRun } = result
   const { unprovenRecords: unproven, addedMarkers, transactionsInDoubt } = result
@@ -69,7 +73,10 @@ function dumpCommands({ partition, unprovenOffsets }: SalvageResult): string[] {
   return more === 0 ? commands : [...commands, `  and likewise for ${plural(more, 'other range')}`]
 }
 
-/** The commands that put the copies in the place of their sources, which stay beside where the copies were. */
+/**
+ * Returns the shell commands that replace each damaged partition directory with its salvaged copy.
+ * They move the damaged one to the copy's path with the suffix `.damaged`.
+ */
 export function replacementText(results: readonly Replacement[]): string {
   const commands = results.flatMap(({ partition, salvaged, owner }) => {
     const [source, copy] = [movable(partition), movable(salvaged)]
@@ -85,7 +92,10 @@ export function replacementText(results: readonly Replacement[]): string {
   return `\nTo use ${what}, stop the broker, and run:\n${lines.join('')}`
 }
 
-/** A path that ends with the name of its directory, and that `mv` does not take for a flag. */
+/**
+ * Returns a form of the path that ends with the directory's name, and that `mv` does not take for a
+ * flag.
+ */
 function movable(path: string): string {
   return path.endsWith(basename(resolve(path))) && !path.startsWith('-') ? path : resolve(path)
 }

@@ -1,11 +1,14 @@
 import type { TopicConfigs } from '../../internal-topics/placement/topic-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
-/** The line that lists the settings of a pass, with the origin of those that neither the user nor the topic has set. */
+/**
+ * Returns the line that lists the configs that a run of compaction or retention uses. A config that
+ * neither the user nor the topic has set is marked with its origin.
+ */
 export function settingsText(settings: ConfigProperties, configs: TopicConfigs): string {
   const set = new Set(configs.from('given', 'topic').map(({ name }) => name))
   const texts = Object.entries(settings).map(([name, value]) => {
-    // A topic may have segment.bytes by the name that allows small segments.
+    // A topic may set `segment.bytes` as `internal.segment.bytes`, which allows small segments.
     if (set.has(name) || set.has(`internal.${name}`)) return `${name}=${value}`
     const known = configs.get(name)
     const isDefault = known.value === value || Number(known.value) === Number(value)

@@ -1,10 +1,17 @@
+/**
+ * Renders the summary after a repair of several partitions. A change of a file is routine if it is
+ * no sign of damage: a broker makes it at every start, or a valid file is rebuilt.
+ */
 import { escapeLine } from '../../base/text/escape.ts'
 import { hasWork, type RepairResult } from '../../operations/repair/result.ts'
 import { formatCount, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
 import type { TextLength } from './result.ts'
 
-/** Whether a result has nothing to tell but routine changes of files. A list only counts such partitions. */
+/**
+ * Whether a repair has made only routine changes. The output only counts such partitions, and does
+ * not list them.
+ */
 export function isHealthy(result: RepairResult): boolean {
   const changed = new Set(result.filesChanged.map(({ file }) => file))
   return (
@@ -18,7 +25,11 @@ function isStillDamaged({ isStillDamaged, lacking = [] }: RepairResult): boolean
   return isStillDamaged ?? lacking.length > 0
 }
 
-/** The end of the text for several partitions; `failed` of them have no result. */
+/**
+ * Returns the closing lines for several partitions.
+ *
+ * @param failed the number of partitions whose repair has failed, and which have no result
+ */
 export function repairSummary(
   results: readonly RepairResult[],
   failed: number,
@@ -35,7 +46,8 @@ function countsLine(results: readonly RepairResult[], failed: number): string {
   const worked = results.filter(hasWork).length
   const routine = results.filter(isHealthy)
   const healthy = routine.filter(({ uncheckedBelow }) => uncheckedBelow === undefined).length
-  // Only their checksums could show that the others are healthy.
+  // A partition whose older batches were not checksummed cannot be called healthy, so it counts as
+  // recovered.
   const recovered = routine.length - healthy
   const others = results.length - worked - routine.length
   const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
@@ -56,7 +68,7 @@ function countsLine(results: readonly RepairResult[], failed: number): string {
   return `${plural(all, 'partition')}: ${counts.join(', ')}${losses}${left}`
 }
 
-/** What the texts of the healthy partitions would have said. */
+/** Returns the lines that summarize the healthy partitions in place of their own texts. */
 function foldedLines(healthy: readonly RepairResult[]): string[] {
   const lines: string[] = []
   const changed = healthy.filter(({ filesChanged }) => filesChanged.length > 0)

@@ -1,4 +1,4 @@
-// These two packages draw SVG without a DOM, so a report needs no script.
+// The two d3 packages draw SVG without a DOM, so a report needs no script.
 import { shortList } from '../../base/text/short-list.ts'
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
@@ -17,23 +17,30 @@ import type { Finding } from '../../sources/finding.ts'
 import { basename } from 'node:path'
 
 /**
- * Pictures as SVG. Places along an axis are percentages and heights pixels, so that a picture fits any width without distorting
- * its text. Each has a label that says in words what it shows.
+ * Draws the SVG charts of the HTML page of the `report` command. Horizontal positions are
+ * percentages and heights are pixels, so that a chart fits any width without distorting its text.
+ * Each chart has a label that says in words what it shows.
  */
 
 const PERCENT = 100
-/** Below this part of the width a label would not fit; narrow screens need more. */
+/**
+ * The minimum width of a block, in percent, that has room for a label. Narrow screens need
+ * {@link ROOMY_LABEL_FROM}.
+ */
 const LABEL_FROM = 4
 const ROOMY_LABEL_FROM = 12
-/** Labels of an axis at its ends do not reach beyond them. */
+/**
+ * The distance from the ends of an axis, in percent, within which a label is anchored so that it
+ * does not reach beyond them.
+ */
 const EDGE = 5
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
-/** Beyond it there is no date. */
+/** The largest time that a Date holds. */
 const MAX_DATE_MS = 8.64e15
 
-/** Percent of the width, with two digits behind the point. */
+/** Formats a percentage of the width, with at most two decimals. */
 export function percent(value: number): string {
   return `${Math.round(value * PERCENT) / PERCENT}%`
 }
@@ -50,7 +57,10 @@ export function figure(options: {
   </figure> `
 }
 
-/** A block from `start` to `end`, which are percentages, with a text that appears on it. */
+/**
+ * Draws a block from `start` to `end`, which are percentages. `kind` is its CSS class, `title` its
+ * tooltip, and `label` the text on it.
+ */
 export function block(options: {
   readonly start: number
   readonly end: number
@@ -69,12 +79,12 @@ export function block(options: {
   return markup`<rect class="${kind}" x="${percent(start)}" y="${y}" width="${percent(width)}" height="${height}"><title>${title}</title></rect>${text}`
 }
 
-/** The name of a row, above it. */
+/** Draws the name of a row, above that row. */
 export function rowName(name: string, y: number): Html {
   return markup`<text class="row" x="0" y="${y}">${name}</text>`
 }
 
-/** Labels below a picture, at their places. */
+/** Draws the labels of an axis below a chart. `at` is a percentage of the width. */
 export function axis(
   ticks: readonly { readonly at: number; readonly text: string }[],
   y: number,
@@ -86,7 +96,7 @@ export function axis(
   })
 }
 
-/** Places of offsets between two, as percentages. */
+/** Maps the offsets from `start` to `end` to percentages of the width. */
 export class OffsetScale {
   readonly #start: bigint
   readonly #scale
@@ -115,11 +125,15 @@ const SEGMENT_TOP = 1
 const SEGMENT_HEIGHT = 30
 const DENSITY_TOP = 51
 const DENSITY_HEIGHT = 36
-/** How many cells may become one. */
+/** The numbers of neighbouring cells that {@link readable} may merge into one. */
 const CELL_GROUPS = [1, 2, 4, 5, 10, 20]
+/** The mean number of index entries that a merged cell should have at least. */
 const FEW_ENTRIES = 6
 
-/** Segments side by side, as wide as their logs are large, and below them how close the entries of the offset index are. */
+/**
+ * Draws the segments side by side, each as wide as its `.log` file is large, and below them the
+ * density of the offset index.
+ */
 export function segmentsChart(
   segments: readonly SegmentBlock[],
   index: IndexDensity,
@@ -159,14 +173,18 @@ export function segmentsChart(
   })
 }
 
-/** A red line from the top of a picture down to `bottom`. @param at percent of the width */
+/**
+ * Draws a red line from the top of a chart down to `bottom`.
+ *
+ * @param at the position in percent of the width
+ */
 export function damageLine(at: number, bottom: number, finding: Finding): Html {
   return markup`<line class="damage" x1="${percent(at)}" x2="${percent(at)}" y1="-5" y2="${bottom}"><title>${placeText(finding)}: ${finding.message}</title></line>`
 }
 
 const MAX_PLACES_NAMED = 3
 
-/** Says what the red lines of a picture are; nothing if it has none. */
+/** Returns the legend for the red lines of a chart, or undefined if it has none. */
 export function damageLegend(findings: readonly Finding[]): Html | undefined {
   const places = [...new Set(findings.map(placeText))]
   if (places.length === 0) return undefined
@@ -185,7 +203,10 @@ function indexText({ entries, widestGapBytes }: IndexDensity, bytes: number): st
   return `The offset indexes have ${plural(entries, 'entry', 'entries')}, one every ${spacing}, widest gap ${formatBytes(widestGapBytes)}.`
 }
 
-/** Larger cells if there are few entries: what is one here and two there shows nothing. */
+/**
+ * Merges neighbouring cells if the index has few entries, because counts of one or two would show
+ * only noise.
+ */
 function readable({ cells, entries }: IndexDensity): readonly number[] {
   const size = CELL_GROUPS.find((each) => entries * each >= FEW_ENTRIES * cells.length) ?? 1
   const groups = Array.from({ length: Math.ceil(cells.length / size) }, (_, i) =>
@@ -202,7 +223,7 @@ export function segmentTitle(segment: SegmentBlock): string {
   return `${name}: ${range}, ${plural(records, 'record')}, ${formatBytes(bytes)}${last}`
 }
 
-/** Numbers as one line of steps over the whole width. */
+/** Draws numbers as a step chart over the whole width. */
 export function steps(
   values: readonly number[],
   { y, height, kind }: { readonly y: number; readonly height: number; readonly kind: string },
@@ -219,7 +240,7 @@ export function steps(
 const RATE_HEIGHT = 90
 const BAR_GAP = 0.15
 
-/** Records in each period. */
+/** Draws a bar chart of the number of records in each period. */
 export function rateChart({ periodMs, firstTimestamp, records }: RateStats): Html {
   const most = Math.max(...records)
   const first = Number(firstTimestamp)
@@ -257,7 +278,7 @@ function timeAxis(first: number, end: number, y: number): Html[] {
   )
 }
 
-/** As much of the time as changes between the labels of an axis. */
+/** Formats a time with only the parts that change between the labels of an axis. */
 function timeLabel(time: Date, spanMs: number): string {
   const text = time.toISOString()
   if (spanMs > 1000 * DAY_MS) return text.slice(0, 'YYYY-MM'.length)

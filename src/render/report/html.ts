@@ -1,4 +1,4 @@
-/** Text that is HTML. */
+/** A string that is HTML already, and that {@link markup} therefore does not escape. */
 export class Html {
   readonly text: string
 
@@ -18,8 +18,9 @@ const ENTITIES: Readonly<Record<string, string>> = {
 }
 
 /**
- * HTML in which everything that is put in is escaped, unless it is HTML itself: names from a directory can hold anything.
- * Characters that cannot be seen, or turn the direction of writing, become escapes.
+ * A template tag that builds HTML. It escapes every inserted value that is not {@link Html},
+ * because names from a directory can hold anything. Invisible characters, and those that change the
+ * writing direction, are shown as escapes.
  */
 export function markup(parts: TemplateStringsArray, ...values: readonly Content[]): Html {
   return new Html(parts.reduce((text, part, i) => text + contentText(values[i - 1]) + part))

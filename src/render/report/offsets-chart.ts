@@ -31,7 +31,10 @@ interface Span {
   readonly title: string
 }
 
-/** Segments, leader epochs and transactions on the axis of offsets. */
+/**
+ * Draws a partition's segments, leader epochs and transactions along an axis of offsets, for the
+ * HTML page of the `report` command.
+ */
 export function offsetsChart(picture: PartitionPicture, offsets: PartitionOffsets): Html {
   const { segments, epochs, transactions } = picture
   const start = segments[0]?.baseOffset ?? offsets.logStartOffset
@@ -108,7 +111,10 @@ interface Mark {
   readonly text: string
 }
 
-/** Where readers stop before the log end. */
+/**
+ * Returns the offsets below the log end at which consumers stop: the high watermark and the last
+ * stable offset.
+ */
 function marksOf({ lastStableOffset, highWatermark, logEndOffset }: PartitionOffsets): Mark[] {
   const marks: Mark[] = []
   if (highWatermark < logEndOffset) {
@@ -140,7 +146,10 @@ function spansOf({ open, longest }: TransactionSpans, logEndOffset: bigint): Spa
   return [...running, ...completed]
 }
 
-/** Each span in the first row in which it overlaps none; what fits nowhere shares the last row. */
+/**
+ * Puts each span into the first row in which it overlaps no other. Spans that fit nowhere share the
+ * last row.
+ */
 function rowsOf(spans: readonly Span[]): readonly (readonly Span[])[] {
   const rows: { readonly spans: Span[]; end: bigint }[] = []
   for (const span of [...spans].sort((a, b) => Number(a.first - b.first))) {

@@ -1,3 +1,7 @@
+/**
+ * Renders the HTML page of the `report` command. A picture is the set of charts and figures of one
+ * partition.
+ */
 import { basename } from 'node:path'
 import type { Report } from '../../operations/report/collect.ts'
 import type { PartitionPicture } from '../../operations/report/partition.ts'
@@ -13,9 +17,15 @@ import { STYLE } from './style.ts'
 import { groupsSection, table, topicsSection } from './tables.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 
-/** Nothing may be loaded or run, whatever a name in the directory says. */
+/**
+ * The page's Content-Security-Policy. Nothing may be loaded or run, whatever a name in the
+ * directory contains.
+ */
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'"
-/** Partitions whose pictures can be seen without opening them. */
+/**
+ * The number of partitions whose sections are expanded from the start. Those with warnings or
+ * errors are always expanded.
+ */
 const OPEN_PICTURES = 4
 
 const TONES = { fatal: 'bad', error: 'bad', warning: 'warn', info: 'good' } as const
@@ -23,7 +33,11 @@ const SEVERITY_TONES = { ...TONES, info: 'soft' } as const
 const STYLE_HTML = new Html(STYLE)
 const SEVERITIES = ['fatal', 'error', 'warning', 'info'] as const
 
-/** A report as one HTML page that needs no other file, no network and no script. */
+/**
+ * Returns a report as one HTML page that needs no other file, no network and no script.
+ *
+ * @param program the name of the program, for the footer
+ */
 export function reportPage(report: Report, program: string): string {
   const { info, verified, found, madeAt } = report
   const kind = info.kind === 'data-root' ? 'Log directory' : 'Partition'
@@ -75,10 +89,13 @@ ${findingsSection(report)}${topics}${groups}${partitionsSection(report)}${nextSe
   return page.text
 }
 
-/** So many findings are named under the verdict. */
+/** The maximum number of findings that are named under the verdict. */
 const HEADLINE_FINDINGS = 3
 
-/** The findings that decide the verdict. What a glance at the files shows comes after them, since it need not be the cause. */
+/**
+ * Returns the findings that decide the verdict. The problems from the quick check of `info` follow
+ * them, because they need not be the cause.
+ */
 function headline({ info, found }: Report): Html {
   const { severity } = verdictOf(found.counts)
   const count = severity === 'info' ? 0 : found.counts[severity]
@@ -99,7 +116,7 @@ function headline({ info, found }: Report): Html {
   return markup`${damage}${more}${others}`
 }
 
-/** Longer values take two columns. */
+/** The length above which a fact's value takes two columns. */
 const LONG_FACT = 20
 
 function factList(facts: readonly (readonly [name: string, text: string])[]): Html {
@@ -158,7 +175,12 @@ ${pictureOf(picture)}</details>
 `
 }
 
-/** @param isAlone its offsets are at the top of the page */
+/**
+ * Returns the charts and tables of one partition.
+ *
+ * @param isAlone whether the report is about this partition only, so that its offsets are at the
+ * top of the page already
+ */
 function pictureOf(picture: PartitionPicture, isAlone = false): Html {
   const { offsets, segments, index, rate, errors, epochsLeftOut, samples } = picture
   const facts = Object.entries({
@@ -183,7 +205,7 @@ ${errors.map(({ message }) => markup`<p class="bad">${message}</p>`)}${
   }`
 }
 
-/** The numbers behind the pictures, for whoever cannot see them. */
+/** Returns the numbers behind the charts as a table, for readers who cannot see the charts. */
 function segmentsTable({ partition, segments }: PartitionPicture): Html {
   const columns = [
     { title: 'Segment' },

@@ -1,4 +1,7 @@
-/** The page's style. Colours are named once for light and once for dark; `roomy` is left out on narrow screens. */
+/**
+ * The CSS of the HTML page of the `report` command. Colours are defined once for light mode and
+ * once for dark mode. Elements of the class `roomy` are hidden on narrow screens.
+ */
 export const STYLE = `
 :root{color-scheme:light dark;--page:#f6f6f4;--card:#fff;--ink:#1b1b1a;--soft:#5d5c58;--line:#dddcd6;
 --seg:#2a78d6;--epoch:#d9d7cd;--epoch2:#c3c0b3;--commit:#2a78d6;--abort:#d9581f;--open:#1b1b1a;--mark:#1b1b1a;

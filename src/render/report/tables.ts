@@ -1,3 +1,4 @@
+/** Renders the tables of topics and consumer groups in the HTML page of the `report` command. */
 import type { Report, TopicRow } from '../../operations/report/collect.ts'
 import type { GroupSummary } from '../../operations/summary/groups.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, plural } from '../format.ts'
@@ -14,12 +15,15 @@ interface Column {
   readonly isNumber?: boolean
 }
 
-/** A table that scrolls by itself if the screen is narrower, also with the keyboard. */
+/**
+ * Returns a table that scrolls sideways if the screen is too narrow, and can be scrolled with the
+ * keyboard.
+ */
 export function table(options: {
   readonly label: string
   readonly columns: readonly Column[]
   readonly rows: readonly (readonly Content[])[]
-  /** Rows that were left out. */
+  /** The number of rows that were left out. */
   readonly more?: number
 }): Html {
   const { label, columns, rows, more = 0 } = options
@@ -36,7 +40,7 @@ ${body}</tbody></table></div>${rest}
 `
 }
 
-/** A number and a bar as long as its part of the greatest. */
+/** Returns a cell with a text and a bar whose length is `value` as a share of `most`. */
 function barCell(text: string, value: number, most: number): Html {
   const width = most > 0 && value > 0 ? Math.max(1, Math.round((value / most) * 100)) : 0
   return markup`${text}<svg class="cell" width="100%" height="4" aria-hidden="true"><rect class="bar" x="${100 - width}%" width="${width}%" height="4"/></svg>`

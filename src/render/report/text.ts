@@ -3,7 +3,10 @@ import { shortVerdict } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
-/** `report.html: 48.1 KiB`, and what was found. */
+/**
+ * Returns the terminal output of the `report` command: the page's file and size, such as
+ * `report.html: 48.1 KiB`, and the verdict.
+ */
 export function reportText(result: {
   readonly file: string
   readonly bytes: number

@@ -6,7 +6,7 @@ import { wrap } from '../wrap.ts'
 
 export const INCOMPLETE_NOTE = '"≥" marks an incomplete sum.'
 
-/** A sum that may be incomplete or unknown. */
+/** Formats a sum of bytes: `?` if it is unknown, and with `≥` if it is incomplete. */
 export function sumText(bytes: number | bigint | null, isComplete: boolean): string {
   return bytes === null ? '?' : `${isComplete ? '' : '≥'}${formatBytes(bytes)}`
 }
@@ -39,7 +39,8 @@ export function brokersText(
     const paths = own.map((each) => logDirText(each, own.length > 1))
     if (layout.width === Infinity || own.length < 2)
       return [[...sums, hasFree ? free.join('\n') : '', paths.join('\n')]]
-    // A path that is wrapped must not move the next one away from its free space.
+    // Each log directory gets its own row, so that a wrapped path does not move the next one away
+    // from its free space.
     return paths.map((path, at) => [...sums.map((it) => (at > 0 ? '' : it)), free[at] ?? '', path])
   }
   const table = renderTable({

@@ -1,3 +1,7 @@
+/**
+ * Renders the result of `diff` for the log directories of a whole cluster: the state of each
+ * replica, and what electing it as the leader would lose.
+ */
 import { dirname } from 'node:path'
 import { namesText } from '../../internal-topics/placement/notes.ts'
 import type { DamagedOffsets } from '../../operations/diff/replica-log.ts'
@@ -8,7 +12,7 @@ import { formatCount, formatOffsets, plural, renderTable, textWidth } from '../t
 import { wrap, wrapHint } from '../wrap.ts'
 import type { RepairCommandText } from '../../sources/hints.ts'
 
-/** How many damaged places the text lists for a replica. */
+/** The maximum number of damaged ranges that are listed for one replica. */
 const SHOWN_DAMAGE = 3
 
 const STATE_TEXTS: Readonly<Record<ReplicaState['state'], string>> = {
@@ -24,13 +28,19 @@ const STATE_TEXTS: Readonly<Record<ReplicaState['state'], string>> = {
 export interface ClusterDiffLayout {
   readonly width: number
   readonly color: boolean
-  /** The partitions whose replicas agree get rows too. */
+  /** Whether the partitions whose replicas agree get rows too. */
   readonly showsAll: boolean
-  /** Only replicas on the disk can be repaired. */
+  /**
+   * Words a repair command for a hint. It is undefined if the replicas are not on a disk, and so
+   * cannot be repaired.
+   */
   readonly repairCommand: RepairCommandText | undefined
 }
 
-/** A row for each replica of the partitions that differ, then their damage, and last the sums. */
+/**
+ * Returns a row for each replica of the partitions that differ, then their damage, and finally the
+ * totals.
+ */
 export function clusterDiffText(
   partitions: readonly PartitionStates[],
   layout: ClusterDiffLayout,
@@ -110,7 +120,10 @@ function placeText({ firstOffset, lastOffset, place, message }: DamagedOffsets):
   return `${offsets}${place === null ? '' : `, byte ${place.position} of ${place.file}`}: ${message}`
 }
 
-/** They come last, where they stay in view below a long table. */
+/**
+ * Returns the totals and conclusions. They are printed last, where they stay in view below a long
+ * table.
+ */
 function sumsOf(partitions: readonly PartitionStates[]): string[] {
   const replicas = partitions.flatMap((each) => each.replicas)
   const best = replicas.filter(({ isBest }) => isBest)

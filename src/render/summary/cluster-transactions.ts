@@ -8,15 +8,21 @@ import { formatCount, formatDuration, plural, renderTable, textWidth } from '../
 import { wrap } from '../wrap.ts'
 
 interface Options {
-  /** What the command was asked to do with hanging transactions. */
+  /** The action on hanging transactions: only list them, plan their abort, or abort them. */
   readonly mode: 'list' | 'plan' | 'execute'
-  /** An error says what the list lacks, so the text does not claim that there is nothing. */
+  /**
+   * Whether the list is complete. If it is not, an error says what is missing, and the text does
+   * not claim that nothing hangs.
+   */
   readonly isComplete: boolean
   readonly width: number
   readonly color: boolean
 }
 
-/** The open transactions of a cluster. A plan and an abort leave out the live ones. */
+/**
+ * Renders the open transactions of a running cluster, for the `transactions` command. The modes
+ * `plan` and `execute` leave out the live ones.
+ */
 export function clusterTransactionsText(
   { transactions }: ClusterTransactions,
   options: Options,

@@ -1,3 +1,6 @@
+/**
+ * Renders the result of `diff` for two replicas or two log directories, which are called A and B.
+ */
 import type { Alone, PartitionDiff, ReplicaDiff } from '../../operations/diff/replica-diff.ts'
 import {
   formatBytes,
@@ -11,10 +14,10 @@ import { wrap, wrapHint } from '../wrap.ts'
 import type { DivergedPair } from '../../operations/diff/diverged-pairs.ts'
 import type { RepairCommandText } from '../../sources/hints.ts'
 
-/** How many ranges of offsets the text lists. */
+/** The maximum number of offset ranges, or of damaged places, that are listed for one replica. */
 const SHOWN_RANGES = 10
 
-/** The differences of two replicas, and what only one of them has. */
+/** Returns where two replicas first differ, and the records that only one of them has. */
 export function diffText(diff: ReplicaDiff): string {
   const { same, commonOffset, commonEpoch, firstDifference } = diff
   const common =
@@ -43,7 +46,10 @@ export function diffText(diff: ReplicaDiff): string {
   return `${lines.join('\n')}\n`
 }
 
-/** A line for each partition of two log directories that differs or is damaged, then how many are the same. */
+/**
+ * Returns a row for each partition of two log directories that differs or is damaged, and then the
+ * number of those that are the same.
+ */
 export function rootDiffText(
   results: readonly PartitionDiff[],
   options: { readonly width?: number; readonly color?: boolean } = {},

@@ -1,3 +1,7 @@
+/**
+ * Renders the results of the `groups` command: the list of consumer groups, one group in detail,
+ * and a reset of offsets.
+ */
 import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
 import { formatCount, formatTime, plural, renderTable, textWidth } from '../table.ts'
 import { wrap } from '../wrap.ts'
@@ -9,7 +13,7 @@ interface TextOptions {
   readonly color?: boolean
 }
 
-/** A row for each group; below them what is odd about their offsets. */
+/** Returns a row for each group, and below them notes on unusual committed offsets. */
 export function groupsText(groups: readonly GroupSummary[], options: TextOptions = {}): string {
   if (groups.length === 0) return 'No groups.\n'
   const table = renderTable({
@@ -98,12 +102,15 @@ export function resetText({ offsets, executed }: OffsetReset, options: TextOptio
   return `${table}\n\n${outcome}\n`
 }
 
-/** How many records a share group has done from its start offset on. */
+/** Returns the number of records from a share group's start offset on that it has finished with. */
 function doneText({ offset, logEndOffset, lag }: GroupOffset): string {
   return logEndOffset === null || lag === null ? '' : (logEndOffset - offset - lag).toString()
 }
 
-/** What is odd about an offset. */
+/**
+ * The wording of each problem that a committed offset can have. Each follows words such as "3
+ * offsets".
+ */
 export const PROBLEMS: Readonly<Record<NonNullable<GroupOffset['problem']>, string>> = {
   orphaned: 'of partitions that no longer exist',
   expired: 'past offsets.retention.minutes, by default 7 days: a broker removes them',
@@ -128,7 +135,10 @@ function isHeld({ offset, logEndOffset, lastStableOffset }: GroupOffset): boolea
 
 const HELD = 'at or before an open transaction, which consumers of committed records cannot pass'
 
-/** A line for each kind and group; for a kind that many groups have, one that names the first. */
+/**
+ * Returns a line for each kind of problem and group. If many groups have one kind, they share a
+ * line that names the first few.
+ */
 function problemsText(groups: readonly GroupSummary[], width: number): string[] {
   const kinds: readonly (readonly [string, (offset: GroupOffset) => boolean])[] = [
     [BEYOND_END, ({ isBeyondLogEnd }) => isBeyondLogEnd === true],

@@ -11,7 +11,10 @@ const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
   file: 'a file',
 }
 
-/** One screen: what the path is, what is wrong with it, and what to ask next. */
+/**
+ * Renders the result of the `info` command on one screen: what the path is, what is wrong with it,
+ * and which commands to run next.
+ */
 export function infoText(
   { path, kind, facts, problems, notes, next, found, mirror, isDiskFull }: CheckedInfo,
   options: { readonly width?: number; readonly color?: boolean } = {},
@@ -38,7 +41,8 @@ export function infoText(
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
   }
-  // If verify has found nothing, then all problems are valid states, such as an unclosed log.
+  // If `verify` has found nothing, all of the problems are valid states, such as a log that was not
+  // closed.
   const isIntact = found !== null && verdictOf(found).severity === 'info'
   const [valid, wrong] = isIntact ? [others, []] : [[], others]
   addList(found === null ? 'Problems found by a quick check' : 'Problems', wrong)
@@ -62,7 +66,7 @@ function mirrorRow({
   ]
 }
 
-/** The facts that are known, each with what it is called. */
+/** Returns the label and the text of each fact that is known. */
 export function factRows(
   facts: PathInfo['facts'],
 ): readonly (readonly [label: string, text: string])[] {
@@ -73,14 +77,14 @@ export function factRows(
   }
   return Object.entries(others).flatMap(([name, value]) => {
     const internal = Number(own[name] ?? 0)
-    // As in "topics" and "serve", the count is that of the users' topics.
+    // As in the commands `topics` and `serve`, the count leaves out Kafka's internal topics.
     const text =
       internal > 0 ? `${Number(value) - internal}, and ${internal} internal` : factText(name, value)
     return text === '' ? [] : [[labelOf(name), text] as const]
   })
 }
 
-/** `logStartOffset` as `log start offset`. */
+/** Turns a field's name into a label, such as `logStartOffset` into `log start offset`. */
 function labelOf(name: string): string {
   return name
     .replace(/Timestamp$/, 'Time')
@@ -90,7 +94,7 @@ function labelOf(name: string): string {
 
 function factText(name: string, value: Fact): string {
   if (value === null) return ''
-  // A log that is not named topic-partition has no number.
+  // A log whose directory is not named TOPIC-PARTITION has no partition number.
   if (name === 'partition' && value === -1) return ''
   if (typeof value === 'boolean') return value ? 'yes' : 'no'
   if (name === 'bytes') return formatBytes(value as number)

@@ -14,7 +14,10 @@ import type { BrokerConfigSummary } from '../../operations/summary/broker-config
 
 type Layout = Pick<TableInput, 'width' | 'color'>
 
-/** The cluster in a line, its nodes, and a row for each partition. ACLs and configs take the place of both. */
+/**
+ * Renders the result of the `metadata` command: a line about the cluster, its nodes, and a row for
+ * each partition. If ACLs or configs were requested, they replace the nodes and partitions.
+ */
 export function metadataText(metadata: MetadataSummary, options: Layout = {}): string {
   const { clusterId, endOffset, epoch, features, controllers, brokers, partitions } = metadata
   const level = features[METADATA_VERSION_FEATURE]
@@ -97,7 +100,10 @@ function configsText(configs: readonly BrokerConfigSummary[], layout: Layout): s
   })
 }
 
-/** The voters and the ranked copies. The only node of a cluster needs neither. */
+/**
+ * Returns the tables of the quorum's voters and of the copies of the metadata log, the best first.
+ * A cluster of one node needs neither.
+ */
 function quorumParts({ quorum, copies = [], brokers }: MetadataSummary, options: Layout): string[] {
   if (quorum === undefined) return []
   const { kind, voters } = quorum
@@ -140,7 +146,7 @@ function listenersText(listeners: readonly ListenerSummary[]): string {
     .join('\n')
 }
 
-/** What a partition has only during changes and after failures. */
+/** Returns the replica lists that a partition has only during a reassignment or after failures. */
 function remarksOn(partition: PartitionSummary): string {
   const lists: readonly (readonly [string, readonly number[]])[] = [
     ['adding', partition.addingReplicas],

@@ -2,7 +2,10 @@ import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
-/** A row for each partition; below them, what was found for a time. */
+/**
+ * Renders the result of the `offsets` command: a row for each partition, and below them the results
+ * of a search by time, if there was one.
+ */
 export function offsetsText(
   rows: readonly { readonly partition: string; readonly result: PartitionOffsets }[],
   options: { readonly width?: number; readonly color?: boolean } = {},

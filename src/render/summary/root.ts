@@ -6,7 +6,11 @@ import type { TransactionState } from '../../operations/summary/transactions.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
-/** Overviews of several partitions: a line each, and nothing about those that are empty. */
+/**
+ * Renders the results of the commands `producers`, `segments` and `transactions` for several
+ * partitions, such as a whole log directory. Each partition gets one row, and those with nothing to
+ * show are left out.
+ */
 
 interface TextOptions {
   readonly width?: number
@@ -75,7 +79,10 @@ export function segmentsOverview(
   return `${table}\n`
 }
 
-/** The partitions whose last stable offset something holds back, and the transactional ids that the coordinator knows. */
+/**
+ * Returns the partitions whose last stable offset is held back, and the transactional ids that the
+ * coordinator knows.
+ */
 export function transactionsOverview(
   rows: readonly Named<TransactionState>[],
   ids: readonly TransactionalId[],

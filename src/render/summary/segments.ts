@@ -3,7 +3,10 @@ import { formatBytes, formatCount, formatTime, renderTable } from '../table.ts'
 
 const DIGITS_TO_SECOND = 19
 
-/** One line for each segment if that fits `width`, and otherwise two, which fit 80 columns. */
+/**
+ * Renders the result of the `segments` command, with one line for each segment if that fits
+ * `width`, and otherwise with two, which fit 80 columns.
+ */
 export function segmentsText(segments: readonly SegmentStats[], width: number): string {
   const wide = wideTable(segments)
   const fits = wide.split('\n').every((line) => line.length <= width)
@@ -56,7 +59,10 @@ function cellsOf(segment: SegmentStats, separator: string): string[][] {
   ]
 }
 
-/** The entries of each index, by its name. Few segments have a transaction index. */
+/**
+ * Returns the name and the number of entries of each index. The transaction index is left out if it
+ * is empty, as it mostly is.
+ */
 function indexTexts({ indexEntries, timeIndexEntries, txnIndexEntries }: SegmentStats): string[] {
   const txn = txnIndexEntries === 0 ? [] : [`txn ${txnIndexEntries}`]
   return [`offset ${indexEntries}`, `time ${timeIndexEntries}`, ...txn]
@@ -66,7 +72,7 @@ function codecText([type, { ratio }]: [string, CodecStats]): string {
   return type === 'none' || ratio === null ? type : `${type} ${ratio}x`
 }
 
-/** To the second, which is all that fits 80 columns. */
+/** Formats a time to the second, which is all that fits 80 columns. */
 function timeText(ms: bigint | null): string {
   if (ms === null) return ''
   const text = formatTime(ms)

@@ -16,7 +16,10 @@ import { escapeLine, escapeText } from '../../base/text/escape.ts'
 const BAR = 24
 const SHOWN_KEYS = 5
 
-/** One partition as text: sums, codecs, and sizes with bars. */
+/**
+ * Renders the result of the `stats` command for one partition: totals, codecs, sizes with bars, and
+ * the most frequent keys.
+ */
 export function statsText(stats: PartitionStats, options: { readonly width: number }): string {
   const { width } = options
   const parts = [sumsText(stats), rateText(stats), codecTable(stats, width)]

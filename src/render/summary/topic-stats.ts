@@ -4,10 +4,13 @@ import { escapeLine } from '../../base/text/escape.ts'
 import type { TopicStats } from '../../operations/summary/topic-stats.ts'
 import { formatBytes, formatCount, renderTable } from '../table.ts'
 
-/** In a narrower terminal, short headings leave more room for the names of topics. */
+/**
+ * The terminal width below which the headings are shortened, to leave more room for the names of
+ * topics.
+ */
 const WIDE_COLUMNS = 100
 
-/** A table with one row for each topic. */
+/** Renders the result of the `stats` command for several topics, with one row for each. */
 export function topicStatsText(
   topics: readonly TopicStats[],
   options: { readonly width: number },
@@ -37,7 +40,10 @@ const SET_ASIDE_KINDS: Readonly<Record<SetAsideLog['suffix'], string>> = {
   '-delete': 'deleted',
 }
 
-/** A sentence for each kind of directory that fills the disk too, although no row counts it. */
+/**
+ * Returns a note for each kind of directory that uses disk space but is in no row: `-stray`,
+ * `-future` and `-delete`.
+ */
 export function setAsideNotes(logs: readonly SetAsideLog[]): string[] {
   return Array.from(
     Map.groupBy(logs, ({ suffix }) => suffix),

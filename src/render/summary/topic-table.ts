@@ -1,6 +1,7 @@
 /**
- * The table of `topics`, with at most two lines for a topic. If the figures do not fit beside the
- * names, each name stands above its figures. Only a name that is wider than the table takes more.
+ * Lays out the table of the `topics` command, with at most two lines for each topic. If the figures
+ * do not fit beside the names, the narrow layout puts each name above its figures. Only a name that
+ * is wider than the table takes more lines.
  */
 import { escapeLine } from '../../base/text/escape.ts'
 import type { ListedTopic } from '../../operations/summary/topics.ts'
@@ -18,7 +19,10 @@ import {
 } from '../table.ts'
 import { sumText } from './brokers.ts'
 
-/** A narrower table shows the replicated bytes below the bytes. */
+/**
+ * The width below which the replicated bytes are shown under the bytes, and not in a column of
+ * their own.
+ */
 const WIDE_COLUMNS = 100
 /** The lines of the head of a narrow table: two of titles, and the rule. */
 const HEAD_LINES = 3
@@ -31,9 +35,9 @@ interface Column {
 
 /** The columns of a table whose names stand above the figures. */
 interface NarrowLayout {
-  /** These have only the second line of a row, and leave the first to the name. */
+  /** The columns that use only the second line of a row, and leave the first to the name. */
   readonly below: readonly Column[]
-  /** These follow, and have both lines. */
+  /** The columns to the right of those, which use both lines. */
   readonly beside: readonly Column[]
   /** The titles of the columns for which there is no room. */
   readonly leftOut: readonly string[]
@@ -58,7 +62,7 @@ export function topicTable(topics: readonly ListedTopic[], options: TopicTableOp
     all.topic,
     all.partitions,
     all.localAndRemote,
-    // A cluster does not tell its segments, and may hide its sizes.
+    // A running cluster does not report its segments, and may not report its sizes.
     ...[isStacked ? stacked(all.bytes, all.replicated) : all.bytes, all.segments, all.epoch].filter(
       isUsed,
     ),
@@ -79,7 +83,7 @@ function narrowTable(all: Columns, { width, color }: TopicTableOptions): TopicTa
     beside.length === 0 ? 0 : Math.max(0, nameSpan - spanOf(below))
   const widthOfLayout = (each: NarrowLayout): number =>
     indentOf(each) + spanOf([...each.below, ...each.beside]) - GAP.length
-  // The first that fits, or else the last.
+  // Choose the first layout that fits, or else the last.
   const layout = narrowLayoutsOf(all).reduce((best, next) =>
     widthOfLayout(best) <= width ? best : next,
   )
@@ -98,7 +102,10 @@ function narrowTable(all: Columns, { width, color }: TopicTableOptions): TopicTa
   return { text: lines.join('\n'), leftOut: layout.leftOut }
 }
 
-/** From the layout that shows all to the one that needs the least room. */
+/**
+ * Returns the narrow layouts, from the one that shows everything to the one that needs the least
+ * room.
+ */
 function narrowLayoutsOf(all: Columns): readonly NarrowLayout[] {
   const { partitions, records, remote, bytes, replicated, segments, epoch, first, last } = all
   const layoutOf = (
@@ -175,7 +182,7 @@ function columnsOf(topics: readonly ListedTopic[], hasSums: boolean): Columns {
   }
 }
 
-/** `3`, or `3 of 12` where the rest is elsewhere. */
+/** Returns `3`, or `3 of 12` if the topic's other partitions are on other brokers. */
 function partitionsText({ partitions, partitionsOfCluster: all }: ListedTopic): string {
   return all === null || all === partitions ? String(partitions) : `${partitions} of ${all}`
 }
@@ -198,6 +205,7 @@ function withoutClock(column: Column): Column {
   return { ...column, cells: column.cells.map((text) => text.replace(/ \d\d:\d\d$/, '')) }
 }
 
+/** Merges two columns into one, with the cells of `upper` above those of `lower`. */
 function stacked(upper: Column, lower: Column): Column {
   return {
     title: `${upper.title}\n${lower.title}`,

@@ -6,7 +6,10 @@ import { wrap } from '../wrap.ts'
 import { INCOMPLETE_NOTE } from './brokers.ts'
 import { topicTable } from './topic-table.ts'
 
-/** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */
+/**
+ * Renders the result of the `topics` command: a row for each topic, the topics' configs below the
+ * table, and the number of internal topics that were left out.
+ */
 export function topicsText(
   topics: readonly ListedTopic[],
   options: { readonly leftOut?: number; readonly width?: number; readonly color?: boolean } = {},
@@ -54,7 +57,7 @@ function unknownConfigsText(topics: readonly ListedTopic[]): string | undefined 
     unknown.length === topics.length
       ? ''
       : ` of ${escapeLine(namesText(unknown.map(({ topic }) => topic)))}`
-  // Only a running cluster leaves out the segments.
+  // The number of segments is unknown only for a running cluster.
   const reason = unknown.every(({ segments }) => segments === null)
     ? 'the user is not authorized to describe them, or the cluster does not tell them'
     : 'there is no metadata log that can be read'

@@ -7,7 +7,10 @@ import { formatCount, formatTime, renderTable } from '../table.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import { markerCommand, type RepairCommandText } from '../../sources/hints.ts'
 
-/** What determines the last stable offset, the open transactions, and the last completed ones. */
+/**
+ * Renders the result of the `transactions` command for one partition: what determines the last
+ * stable offset, the open transactions, and the last completed ones.
+ */
 export function transactionsText(
   found: Pick<
     LastTransactions,
@@ -76,7 +79,10 @@ const ENDED =
 const HANGING =
   'A hanging transaction never gets a marker, because its coordinator has already\nended it or never knew this partition. On a running cluster, end it with:\n  kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute\nOn a stopped broker, use:'
 
-/** An abort on top of a wrong producer state would hide committed records, so that state is rebuilt first. */
+/**
+ * Returns advice on how to end the open transactions that need it. An abort on top of a wrong
+ * producer state would hide committed records, so that state must be rebuilt first.
+ */
 function remedies(
   open: readonly OpenTransaction[],
   dir: string,
