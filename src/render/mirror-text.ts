@@ -9,8 +9,8 @@ export interface ShownMirror {
     readonly logEndOffset: bigint
   }[]
   /**
-   * The number of consumer groups whose offsets were copied, or undefined if offsets are not
-   * copied.
+   * The number of consumer groups that have offsets in the mirror, or undefined if
+   * `__consumer_offsets` is copied as a topic.
    */
   readonly groups: number | undefined
   readonly bytes: number

@@ -19,7 +19,9 @@ export interface Loops {
   readonly calls: object
   /** The module's memory. It never grows, so views of it stay valid. */
   readonly memory: ArrayBuffer
-  /** The function that `decode.c` imports. The code that calls that loop sets it. */
+  /**
+   * The function that `packages/loops/decode.h` imports. The code that calls such a loop sets it.
+   */
   writeNumber?: WriteNumber
 }
 

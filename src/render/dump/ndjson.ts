@@ -22,8 +22,8 @@ export const ndjsonFormat: DumpFormat = {
   *batch(item, target, options) {
     const fields = batchFields(item, target)
     const { unproven } = item
-    // A batch with a wrong checksum lists its records only if the dump has decoded it as
-    // `unproven`.
+    // A damaged or misplaced batch has `unproven` if the dump was asked to show records that it
+    // cannot trust.
     const shown = unproven ?? (item.valid ? item.batch : undefined)
     if (!options.deep || shown === undefined) {
       yield `${fields}}\n`
