@@ -1,3 +1,7 @@
+/**
+ * Compares the source and destination topics of a `copy` from a running cluster. The two may be in
+ * different clusters.
+ */
 import { ZERO_UUID } from '../../base/bytes/uuid.ts'
 import { MAX_INT64 } from '../../base/bytes/limits.ts'
 import type { Cluster } from '../../client/cluster.ts'
@@ -9,28 +13,34 @@ import { retentionIn } from '../append/retention-limits.ts'
 import { maxBatchBytes } from './batch-size.ts'
 import { isMissing } from './configure-topic.ts'
 
+/** The config that limits how far a record's timestamp may lie in the future. */
 const AHEAD = 'message.timestamp.after.max.ms'
 
-/** The topic that is read. */
+/** The topic that is copied. */
 export interface SourceTopic {
   readonly topicId: string
   readonly partitions: number
-  /** Undefined if the user may not see them. */
+  /** The topic's effective configs; undefined if the user may not see them. */
   readonly configs: ConfigProperties | undefined
 }
 
-/** How the destination of a copy from a cluster stands to its source. */
+/** How the destination topic of a copy relates to the source topic. */
 export interface TopicComparison {
+  /** Whether the source topic is the destination topic itself. */
   readonly isDestination: boolean
-  /** The destination is missing, and is to get so many partitions. */
+  /** The partition count with which the destination is to be created, if it is missing. */
   readonly newPartitions?: number | undefined
-  /** The destination takes what the source takes, so the records need no check beforehand. */
+  /**
+   * Whether the destination accepts and keeps every record that the source does, so that the
+   * records need no check beforehand.
+   */
   readonly isLikeSource?: boolean | undefined
 }
 
 /**
- * Changes nothing. Throws BrokerUnreachableError, BrokerRefusedError.
- * @param cluster is that of the destination, which may be the source's too
+ * Compares a source topic with the destination topic `name`, and changes nothing. Throws
+ * BrokerUnreachableError, BrokerRefusedError.
+ * @param cluster the cluster of the destination, which may be the source's too
  */
 export async function compareTopics(
   source: SourceTopic,

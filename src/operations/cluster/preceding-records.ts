@@ -6,8 +6,12 @@ import { PrecedingRecords } from '../append/preceding-records.ts'
 import type { RetentionLimits } from '../append/retention-limits.ts'
 
 /**
- * Asks the leaders which partitions have a recent record, which needs only the ACL DESCRIBE.
- * @param usual the limits of Kafka's defaults, if the user may not see the topic's. Its records then show what it keeps.
+ * Asks the leaders which partitions already have a recent record. Retention deletes a log from its
+ * start, so such a record protects older ones that are appended after it. The request needs only
+ * the ACL DESCRIBE.
+ * @param limits the topic's retention limits, which say what is recent
+ * @param usual the limits of Kafka's defaults, given if the user may not see the topic's configs.
+ * The ages of the topic's records then show what it keeps.
  */
 export async function listPrecedingRecords(
   cluster: Cluster,

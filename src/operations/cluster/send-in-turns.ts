@@ -5,10 +5,14 @@ import type { ThroughputLimit } from '../append/throughput.ts'
 import type { BatchSource, SourceBatch } from '../copy/source-batch.ts'
 import type { PartitionSender } from './partition-sender.ts'
 
-/** So many partitions are read in turn, which fills the requests and keeps all leaders busy. */
+/**
+ * The number of partitions that are read in turn, which fills the requests and keeps all leaders
+ * busy.
+ */
 const OPEN_PARTITIONS = 24
+/** The number of bytes after which a partition's turn ends. */
 const TURN_BYTES = 64 * 1024
-/** The source is not read while more than this waits to be acknowledged. */
+/** The source is not read while more than this many bytes are unacknowledged. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 /** The batches of one partition of a source, and the sender of their destination. */
@@ -21,8 +25,9 @@ export interface Transfer {
 type AddBatch = (sender: PartitionSender, batch: SourceBatch) => Promise<void> | undefined
 
 /**
- * How many partitions are read at the same time. An archive or a bucket is quick only when it is read in order.
- * @param systems has the file system of each partition, or undefined for one in a cluster
+ * Returns how many partitions to read at the same time. That is one if a source is mounted from an
+ * archive or a bucket, which is quick only when it is read in order.
+ * @param systems the file system of each partition, or undefined for one in a cluster
  */
 export function openCountOf(systems: readonly (FileSystem | undefined)[]): number {
   const isMounted = systems.some((fs) => fs !== undefined && hasMounts(fs))
@@ -61,7 +66,10 @@ export async function sendInTurns(
   }
 }
 
-/** @returns whether the partition may have more */
+/**
+ * Passes about {@link TURN_BYTES} of a partition's batches to its sender.
+ * @returns whether the partition may have more
+ */
 async function takeTurn({ batches, sender }: Transfer, add: AddBatch): Promise<boolean> {
   let bytes = 0
   const hasMore = await batches.read((batch) => {
@@ -74,8 +82,9 @@ async function takeTurn({ batches, sender }: Transfer, add: AddBatch): Promise<b
 }
 
 /**
- * Divides a batch whose records are not due together, because it may hold those of many seconds.
- * @param flush sends the records that are due, before it waits for the next ones
+ * Returns a function that adds batches at the rate of the throughput limit. It splits a batch whose
+ * records are not all due yet, because a batch may hold the records of many seconds.
+ * @param flush sends the records that are due, and is called before each wait for the limit
  */
 function addWhenDue(limit: ThroughputLimit, flush: () => Promise<void>): AddBatch {
   let due = 0

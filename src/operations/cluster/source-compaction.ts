@@ -9,11 +9,17 @@ const LAGS = ['min.compaction.lag.ms', 'delete.retention.ms']
 /** How the topic that records are copied from is compacted. */
 export interface SourceCompaction {
   readonly configs: ConfigProperties
-  /** That is enough to turn retention off, but not to let the cleaner remove records. */
+  /**
+   * Whether compaction is only inferred, and not known from configs. A guess is enough to turn the
+   * destination's retention off, but not to let the cleaner remove records.
+   */
   readonly isGuess: boolean
 }
 
-/** Undefined unless its node, or else the topic's name, says that one of the sources is compacted. */
+/**
+ * Returns the compaction of the first source that is compacted, according to the metadata of its
+ * node, or else to its topic's name. Returns undefined if none is.
+ */
 export function findCompaction(sources: readonly RecordSource[]): SourceCompaction | undefined {
   for (const { topic, folder } of sources) {
     const node = folder?.node

@@ -6,16 +6,18 @@ import { ChosenOffsets } from '../../sources/read/chosen-offsets.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 
 /**
- * Notices in the passes of a table what a compaction may have taken. A broker does not tell that, so only missing
- * offsets show it. The first pass looks for any gap, and a later one for the offsets that the first has chosen.
+ * Detects records that compaction may have removed while a table, the latest record of each key, is
+ * read from a running cluster. A broker does not report that, so only missing offsets show it. The
+ * first pass of such a read chooses the offsets of the latest records, and looks for any gap. A
+ * later pass fetches the chosen offsets, and looks for those that have gone.
  */
 export class TableGaps {
-  /** An offset of the range had no record. */
+  /** Whether an offset of the range had no record. */
   hasGap = false
   /** The first chosen offset that had no record. */
   missed: bigint | undefined
   readonly #chosen: ChosenOffsets | undefined
-  /** All offsets below it were checked. */
+  /** The first offset that has not been checked. */
   #nextOffset: bigint
   readonly #endOffset: bigint | undefined
 
@@ -26,7 +28,10 @@ export class TableGaps {
     this.#endOffset = range.endOffset
   }
 
-  /** Takes each batch in turn, also the markers and the aborted ones. The last one may come again. */
+  /**
+   * Checks the next batch. Call it for every batch in order, including control batches and aborted
+   * ones. The last batch may be passed again.
+   */
   see(batch: Batch): void {
     const { lastOffset } = batch
     if (lastOffset < this.#nextOffset) return
@@ -35,7 +40,7 @@ export class TableGaps {
     if (isFull) this.#skipTo(batch.baseOffset)
     else if (this.#chosen === undefined) this.hasGap = true
     else if (this.#chosen.firstFrom(this.#nextOffset) <= lastOffset) {
-      // Damage is reported by whoever reads the records.
+      // Damage is ignored here, because the caller reports it when it reads the records.
       ifIntact(() => {
         for (const { offset } of batch.records()) this.#skipTo(offset, offset + 1n)
       })
@@ -44,12 +49,15 @@ export class TableGaps {
     else this.#skipTo(lastOffset + 1n)
   }
 
-  /** The range has no further batch. */
+  /** Checks the offsets between the last batch and the end of the range. */
   end(): void {
     this.#skipTo(this.#endOffset ?? 0n)
   }
 
-  /** No record lies between the last one and an offset. */
+  /**
+   * Records that no record lies between the last checked one and `offset`, and continues at
+   * `nextOffset`.
+   */
   #skipTo(offset: bigint, nextOffset = offset): void {
     const from = this.#nextOffset
     if (nextOffset > from) this.#nextOffset = nextOffset

@@ -28,30 +28,42 @@ import { setImmediate } from '../../base/platform/timers.ts'
 import { BatchSize, fitted } from './batch-size.ts'
 
 export interface TopicAppenderOptions {
-  /** All records go there; by default the partitioner decides. */
+  /** The partition that gets all records; by default the partitioner decides. */
   readonly partition?: number | undefined
-  /** That of Kafka's own producer by default. */
+  /** The partitioner, by default that of Kafka's own producer. */
   readonly partitioner?: PartitionerFactory | undefined
-  /** How large a batch may become before compression; a larger record has its own. By default {@link BatchSize} decides. */
+  /**
+   * The maximum size of a batch before compression. A larger record has its own batch. By default
+   * {@link BatchSize} decides.
+   */
   readonly batchBytes?: number | undefined
   readonly compressionType: CompressionType
-  /** A record whose batch is larger is compressed, if that makes it fit. */
+  /** The size above which a batch of a single record is compressed, if that makes it fit. */
   readonly compressAboveBytes?: number | undefined
-  /** Called for each record, with the partition that the partitioner chose. */
+  /**
+   * Called for each record, with the name of the partition that it came from, and the partition
+   * that the partitioner chose, if any.
+   */
   readonly onRecord?: (from: string | undefined, to: number | undefined) => void
-  /** May throw for a row, which is then not sent. With {@link partition}, the number is 0. */
+  /**
+   * A check that may throw for a row, which is then not sent. If the option {@link partition} is
+   * set, the argument `partition` is 0.
+   */
   readonly admit?: (table: InputTable, row: number, partition: number) => void
-  /** Called when the next records of a partition are acknowledged. With {@link partition}, the number is 0. */
+  /**
+   * Called when the next records of a partition are acknowledged. If the option {@link partition}
+   * is set, the argument `partition` is 0.
+   */
   readonly onAcknowledged?: (partition: number, count: number) => void
 }
 
-/** The input is not read while more than this waits to be acknowledged. */
+/** The input is not read while more than this many bytes are unacknowledged. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 /** A batch that is being filled. */
 interface OpenBatch {
   readonly builder: BatchBuilder
-  /** What the builder was given to build in. */
+  /** The buffer in which the builder encodes the batch. */
   readonly memory: Buffer
   readonly places: BatchPlaces
 }
@@ -60,42 +72,51 @@ interface BuiltBatch {
   readonly bytes: Buffer
   readonly count: number
   readonly places: BatchPlaces
-  /** The index of its first record in {@link places}. */
+  /**
+   * The index of the batch's first record in {@link places}, which has the records' positions in
+   * the input for error messages.
+   */
   readonly start: number
-  /** Can be used again when the batch is acknowledged. */
+  /** The buffer that holds the batch, which can be reused once the batch is acknowledged. */
   readonly memory?: Buffer | undefined
 }
 
-/** A partition while it is appended to. */
+/** The state of one partition while it is appended to. */
 interface Lane {
   readonly partition: PartitionProducer
-  /** Undefined if the cluster gives out no producer id. */
+  /** The producer id and epoch; undefined if the cluster gives out no producer id. */
   readonly producer: Producer | undefined
   readonly onAcknowledged: (count: number) => void
   nextSequence: number
-  /** The rows that were chosen for it, and are not encoded yet. */
+  /** The rows that were assigned to this partition, and are not encoded yet. */
   rows: number[]
   open: OpenBatch | undefined
-  /** The records of its finished batches that are not acknowledged. */
+  /** The number of records in finished batches that are not acknowledged. */
   unacknowledged: number
   totals: PartitionTotals | undefined
 }
 
 /**
- * Appends records to a topic as a producer does, each to the partition that a partitioner chooses.
- * Batches carry a producer id and a sequence, so a broker keeps one
- * that is sent again only once.
+ * Appends records to a topic of a running cluster as a producer does, each to the partition that a
+ * partitioner chooses. Batches carry a producer id and a sequence, so a broker stores a batch only
+ * once even if it is sent again.
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java
  */
 export class TopicAppender implements RecordSink {
   readonly #sender: TopicProducer
-  /** By partition, or only the one that was chosen. */
+  /**
+   * The partitions, indexed by number. If the option `partition` is set, that partition is the only
+   * entry.
+   */
   readonly #lanes: readonly Lane[]
   readonly #options: TopicAppenderOptions
   readonly #size: BatchSize
   readonly #partitioner: Partitioner
-  /** The memory of acknowledged batches. New buffers that wait for a response would cause full garbage collections. */
+  /**
+   * The buffers of acknowledged batches, for reuse. New buffers that wait for a response would
+   * cause full garbage collections.
+   */
   readonly #spare: Buffer[] = []
   #willSendDue = false
 
@@ -116,7 +137,7 @@ export class TopicAppender implements RecordSink {
     this.#partitioner = partitioner({ topic, partitions: lanes.length, batchBytes })
   }
 
-  /** Creates a missing topic, if the cluster allows it. */
+  /** Opens an appender, and creates a missing topic if the cluster allows it. */
   static async open(
     cluster: Cluster,
     topic: string,
@@ -147,7 +168,7 @@ export class TopicAppender implements RecordSink {
     return new TopicAppender(topic, sender, lanes, size, options)
   }
 
-  /** Of each partition that something was appended to. */
+  /** The totals of each partition that records were appended to. */
   get totals(): PartitionTotals[] {
     return this.#lanes.flatMap(({ totals }) => totals ?? [])
   }
@@ -260,7 +281,10 @@ export class TopicAppender implements RecordSink {
     codecPool.finish()
   }
 
-  /** The input may have stalled, and then nothing else would send them. One call serves all partitions of a response. */
+  /**
+   * Schedules the sending of the batches that are due, because nothing else sends them if the input
+   * has stalled. One call serves all partitions of a response.
+   */
   #sendDueSoon(): void {
     if (this.#willSendDue) return
     this.#willSendDue = true
@@ -276,7 +300,11 @@ export class TopicAppender implements RecordSink {
     return lane
   }
 
-  /** Throws BrokerRefusedError; what other partitions took meanwhile is in their totals. */
+  /**
+   * Sends the batches that are due, and waits while too many bytes are unacknowledged. Throws
+   * BrokerRefusedError; the records that other partitions have acknowledged meanwhile are in
+   * {@link totals}.
+   */
   appendReady(): Promise<void> {
     return this.#sendDownTo(MAX_QUEUED_BYTES)
   }

@@ -1,3 +1,7 @@
+/**
+ * Samples the keys that a topic of a running cluster already has. An append uses them to find out
+ * which partitioner the topic's producers use (operations/append/partition-chooser.ts).
+ */
 import { highest } from '../../base/collections/highest.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -16,7 +20,10 @@ import { batchesIn } from '../../records/batches.ts'
 import { type LogEnd, SAMPLED_PARTITIONS } from '../append/key-sample.ts'
 import type { KeySearch, KeySearchEnd, TopicFacts } from '../append/partition-chooser.ts'
 
-/** A batch of Kafka's default limit fits, so that a topic of large records shows several keys. */
+/**
+ * The fetch size for each partition. It fits a batch of Kafka's default `max.message.bytes`, so
+ * that a topic of large records shows several keys.
+ */
 const BATCH_BYTES = 1_048_588
 
 /** Where one fetch for the sample begins. */
@@ -26,7 +33,11 @@ interface Look {
   readonly end: LogEnd
 }
 
-/** What a cluster tells about the producers of one of its topics. */
+/**
+ * Returns the evidence about a topic's partitioner: the one that the client's properties file
+ * names, and a function that samples the topic's keys.
+ * @param isMissing whether the topic does not exist yet, and so has no keys
+ */
 export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
   return {
     configured: cluster.settings.partitioner,
@@ -34,7 +45,10 @@ export function topicFactsOf(cluster: Cluster, isMissing = false): TopicFacts {
   }
 }
 
-/** Fetches the ends of some partitions. The fetcher joins them into one request for each leader. */
+/**
+ * Fetches the last records of some partitions, and the first records of one, into the sample. The
+ * fetcher joins the fetches into one request for each leader.
+ */
 async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearchEnd> {
   const { topic, sample, appended } = search
   const partitions = await partitionsOfTopic(cluster, topic)
@@ -50,18 +64,23 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     const [start, end] = [at(LOG_START).offset, at(HIGH_WATERMARK).offset]
     const count = BigInt(sample.recordsPerPartition + (appended[from.partition] ?? 0))
     const last = highest(start, end - count)
-    // A fetch from remote storage would take long.
+    // The first records are taken from the local log, because a fetch from remote storage would
+    // take long.
     return end > start ? { from, last, first: highest(start, at(LOCAL_LOG_START).offset) } : []
   })
   const looks: Look[] = used
     .slice(0, SAMPLED_PARTITIONS)
     .map(({ from, last }) => ({ from, offset: last, end: 'last' }))
-  // A request names a partition only once, so the first records take the place of the last ones.
+  // A request names a partition only once, so the first records of a partition replace the last
+  // entry instead of being added.
   const { from, first = 0n, last = 0n } = used.at(-1) ?? {}
   if (from !== undefined && used.length > 1 && first < last)
     looks.splice(-1, 1, { from, offset: first, end: 'first' })
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
-  /** Returns false if the response had no room for a whole batch of this partition. */
+  /**
+   * Adds one fetch to the sample. Returns false if the response had no room for a whole batch of
+   * this partition.
+   */
   const read = async ({ from, offset, end }: Look): Promise<boolean> => {
     const fetched = await fetcher
       .fetch(from, { offset, leastBytes: BATCH_BYTES })
@@ -79,7 +98,8 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     if (Buffer.isBuffer(records)) ifIntact(() => batchesIn(records).every(add))
     return hasBatch || !fetched.mayBeCut
   }
-  // Under a quota a broker gives only some partitions at once, whose keys may be too few to prove a hash.
+  // The fetches are repeated, because under a quota a broker returns only some partitions at once,
+  // whose keys may be too few to prove a hash function.
   for (let unread = looks; unread.length > 0;) {
     const isRead = await Promise.all(unread.map(read))
     if (failures.length > 0 || sample.evidence('murmur2').proven !== undefined) break

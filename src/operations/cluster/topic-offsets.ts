@@ -16,8 +16,11 @@ import { performance } from '../../base/platform/timers.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
 
 /**
- * Turns selections into offsets. Partitions that are opened at about the same time share a listing. A later one gets a new listing,
- * because compaction may have replaced its records by ones beyond the old end. A partition that is opened again keeps its offsets.
+ * Provides the offsets with which the partitions of a running cluster are opened for a read.
+ * Partitions that are opened at about the same time share a listing, the result of their
+ * ListOffsets requests. A partition that is opened later gets a new listing, because compaction may
+ * have replaced its records by ones beyond the old end. A partition that is opened again keeps its
+ * offsets.
  */
 export class TopicOffsets {
   readonly #cluster: Cluster
@@ -42,7 +45,7 @@ export class TopicOffsets {
     return listing
   }
 
-  /** Lists a partition again, for this pass and all later ones. */
+  /** Replaces a partition's listing by a new one, for the current read and all later ones. */
   renew(from: TopicPartition): OffsetListing {
     const listing = new OffsetListing(this.#cluster, [from])
     this.#opened.set(from, listing)
@@ -67,7 +70,11 @@ export class OffsetListing {
     return performance.now() >= this.#listedAtMs + this.#cluster.settings.metadataMaxAgeMs
   }
 
-  /** The range without regard to `last` and `follow`. Throws OffsetOutOfRangeError for a start outside log start .. high watermark. */
+  /**
+   * Returns the offset range that a selection covers, without regard to its `last` and `follow`.
+   * Throws OffsetOutOfRangeError for a start below the log start offset or above the high
+   * watermark.
+   */
   async rangeOf(from: TopicPartition, selection: SourceSelection): Promise<OffsetRange> {
     const { startAt, startTimestamp, endOffset, isolation } = selection
     const logStartOffset = (await this.#offsetFor(from, LOG_START)) ?? 0n
@@ -86,7 +93,8 @@ export class OffsetListing {
       }
       startOffset = startAt
     } else if (startAt === 'latest') startOffset = end
-    // Below zero are the names of start and end.
+    // A negative timestamp is not looked up, because ListOffsets uses such values for the start and
+    // the end of a log.
     else if (startAt === undefined && startTimestamp !== undefined && startTimestamp >= 0n) {
       startOffset = await this.#startOfTime(from, startTimestamp, { logStartOffset, highWatermark })
     }
@@ -98,8 +106,10 @@ export class OffsetListing {
   }
 
   /**
-   * An offset before which all records are older. A broker looks for a time in the first segment that reaches it, and in no other;
-   * there the record may have been deleted. So that it finds none counts only if no segment reaches the time.
+   * Returns an offset before which all records are older than `timestamp`. A broker searches only
+   * the first segment that reaches the time, where the matching record may lie below the log start
+   * offset. If it finds none, the read therefore starts at the log start, unless the whole log is
+   * older.
    */
   async #startOfTime(
     from: TopicPartition,
@@ -149,7 +159,8 @@ export class OffsetListing {
       if (typeof found === 'function') return found(target)
       throw found ?? from.refused(undefined, 'returns no offset of')
     }
-    // A listing has repeated all other failures itself.
+    // Only a missing leader is retried here, because the listing has retried all other failures
+    // itself.
     return cluster.retrying(attempt, (error) => error.kafkaError === 'LEADER_NOT_AVAILABLE')
   }
 }

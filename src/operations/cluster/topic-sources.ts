@@ -1,3 +1,7 @@
+/**
+ * Opens the partitions of a running cluster as record sources, the interface through which `read`,
+ * `export` and `copy` also read partition directories.
+ */
 import { BatchFetcher, type OffsetRange } from '../../client/batch-fetcher.ts'
 import { Cluster, type ClusterOptions } from '../../client/cluster.ts'
 import { type Isolation, TopicFetcher } from '../../client/topic-fetcher.ts'
@@ -18,14 +22,18 @@ import { startOfLast } from './last-records.ts'
 import { type FetchedPart, fetchIsolationOf, PartitionReader } from './partition-reader.ts'
 import { type OffsetListing, TopicOffsets } from './topic-offsets.ts'
 
-/** Partitions that are read in turn get their first records in groups of this size, so that small ones cost no request each. */
+/**
+ * The number of partitions whose first records are fetched together when partitions are read in
+ * turn, so that small ones do not cost a request each.
+ */
 const READ_AHEAD_PARTITIONS = 64
 
 /**
  * Connects to a cluster to read the partitions of some topics.
  *
- * Throws BrokerUnreachableError, and as {@link ChosenPartitions.first}.
- * @param follow the reader will follow them, so one of several topics may be deleted meanwhile
+ * Throws BrokerUnreachableError, and as {@link ChosenPartitions.findInitial}.
+ * @param follow whether the reader will follow the topics, so that one of several may be deleted
+ * meanwhile
  */
 export async function openTopics(
   target: ClusterOptions & TopicsChoice,
@@ -44,7 +52,10 @@ export async function openTopics(
   }
 }
 
-/** The sources of one topic, for a caller that is connected already and does not follow it. */
+/**
+ * Returns the record sources of one topic, for a caller that is connected already and does not
+ * follow the topic.
+ */
 export async function sourcesOfTopic(
   cluster: Cluster,
   choice: TopicChoice & { readonly topic: string },
@@ -55,7 +66,10 @@ export async function sourcesOfTopic(
 
 type FetchedSelection = SourceSelection & { readonly isolation: Isolation }
 
-/** The last stable offset, if it ends a read of committed records early. The listing has both offsets already. */
+/**
+ * Returns the last stable offset if it ends a read of committed records early, and otherwise
+ * undefined. The listing has both offsets already.
+ */
 async function openOffsetOf(
   from: TopicPartition,
   { isolation, endOffset }: SourceSelection,
@@ -67,18 +81,21 @@ async function openOffsetOf(
   return (stable.endOffset ?? 0n) < (all.endOffset ?? 0n) ? stable.endOffset : undefined
 }
 
-/** Partitions as sources of records that share their requests. */
+/**
+ * Creates the record sources of partitions, which share their requests. For a reader that follows,
+ * it also discovers new partitions.
+ */
 class TopicSources implements TopicChanges {
   readonly #cluster: Cluster
   readonly #findChosen: () => Promise<readonly TopicPartition[]>
   readonly #followed = new FollowedTopics()
   readonly #fetchers: Partial<Record<Isolation, TopicFetcher>> = {}
-  /** The partitions that nothing has been fetched of, in order. */
+  /** The partitions that have not been fetched from yet, in reading order. */
   readonly #unread = new Set<TopicPartition>()
   readonly #readAhead = new Map<TopicPartition, BatchFetcher>()
   readonly #arrival = new Condition()
   #hasArrived = true
-  /** The place of each partition in the order of reading. */
+  /** The index of each partition in the reading order. */
   readonly #places = new Map<TopicPartition, number>()
   readonly #added: RecordSource[] = []
   #lookedUpAtMs = performance.now()
@@ -89,7 +106,7 @@ class TopicSources implements TopicChanges {
     this.#findChosen = findChosen
   }
 
-  /** The sources of those partitions that no earlier call had. */
+  /** Returns the sources of those partitions that no earlier call was given. */
   sourcesOf(found: readonly TopicPartition[]): RecordSource[] {
     const partitions = this.#followed.newOf(found)
     const offsets = new TopicOffsets(this.#cluster, partitions)
@@ -169,7 +186,8 @@ class TopicSources implements TopicChanges {
     const ahead = this.#readAhead.get(from)
     this.#readAhead.delete(from)
     const batches = ahead?.isFor(fetcher, range) === true ? ahead : fetch(range)
-    // An offset, or a number of last records, says nothing about where the next partitions will begin.
+    // Later partitions are not prefetched if the read starts at an offset or has a number of last
+    // records, which says nothing about where they will begin.
     if (isUnread && last === undefined && typeof startAt !== 'bigint') {
       batches.fetchAhead()
       this.#readAheadOf(from, selection, offsets)
@@ -187,7 +205,7 @@ class TopicSources implements TopicChanges {
         this.#readAhead.set(next, batches)
         batches.fetchEarly()
       }
-      // A failure is met again when the partition is opened.
+      // A failure is ignored, because it occurs again when the partition is opened.
       offsets.rangeOf(next, selection).then(begin, () => undefined)
     }
   }

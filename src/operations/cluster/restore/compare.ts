@@ -5,19 +5,21 @@ import type { RecordSource } from '../../../sources/read/record-source.ts'
 import type { SourceBatch } from '../../copy/source-batch.ts'
 
 export interface Comparison {
-  /** How many records of the cluster are those of the source. */
+  /** The number of the cluster's records that equal those of the source. */
   readonly equal: number
-  /** The offset of the first one that is not. */
+  /** The cluster's offset of the first record that differs; undefined if none does. */
   readonly differsAt: bigint | undefined
-  /** Where the batch begins that the source has in its place, if that is of a transaction. */
+  /** The base offset of the source's batch at that difference, if the batch is transactional. */
   readonly transactionAt?: bigint | undefined
 }
 
 /**
- * Compares each record of a partition in the cluster with the one that a restore puts at its offset. Offsets without a record are
- * passed, because the topic may have been compacted.
+ * Compares each record of a partition in the cluster with the source's record that a restore puts
+ * at its offset. Offsets without a record are skipped, because the topic may have been compacted.
  *
- * @param expected the records from `startOffset` on, at least up to `endOffset`
+ * @param target the partition in the cluster
+ * @param expected the source's records that belong at `startOffset` and after it, at least up to
+ * `endOffset`
  */
 export async function compareRecords(
   target: RecordSource,
@@ -52,7 +54,10 @@ export async function compareRecords(
   }
 }
 
-/** One batch of the source at a time, with the offsets that its records have in the cluster. */
+/**
+ * A cursor over the batches of the source, which numbers their records with the offsets that they
+ * have in the cluster.
+ */
 class ExpectedRecords {
   endOffset: bigint
   #startOffset: bigint

@@ -1,3 +1,9 @@
+/**
+ * Plans the configs of a topic that is restored into a running cluster: one set while the records
+ * are sent, and one afterwards. The first suspends retention, compaction and any limit that would
+ * reject or change the records (operations/cluster/restore/temporary-configs.ts). A topic's "own"
+ * configs are those set on the topic, as opposed to the brokers' defaults.
+ */
 import {
   hasPolicy,
   isSameConfig,
@@ -26,13 +32,15 @@ const MIN_ISR = 'min.insync.replicas'
 
 export interface ConfigFacts {
   readonly source: SourceTopic
-  /** Its own configs go before those of the source. */
+  /** The topic in the cluster. Its own configs take precedence over those of the source. */
   readonly target: TargetTopic
-  /** What the user has given goes before both. */
+  /**
+   * The configs of `--config`, which take precedence over those of both the target and the source.
+   */
   readonly given: ConfigProperties
   readonly needs: TopicNeeds
   readonly hasRecordsToSend: boolean
-  /** The cluster has some of the records already. */
+  /** Whether the cluster has some of the records already. */
   readonly hasBegun: boolean
 }
 
@@ -40,16 +48,23 @@ export interface ConfigFacts {
 export interface ConfigPlan {
   readonly during: ConfigProperties
   readonly after: ConfigProperties
-  /** The configs of `during` that are not the topic's own. Those that turn retention off are in `after` too. */
+  /**
+   * The temporary configs in `during`, with the values that they replace. Those that turn retention
+   * off are in `after` too.
+   */
   readonly replaced: Readonly<Record<string, ReplacedConfig>>
   readonly notes: readonly TopicNote[]
-  /** An earlier restore has finished, so the configs are the operator's. */
+  /**
+   * Whether an earlier restore has finished, so that the topic's configs belong to the operator and
+   * are left alone.
+   */
   readonly isFinished: boolean
 }
 
 /**
- * Asks the cluster which configs it takes, and changes nothing. Throws BrokerRefusedError if it refuses the topic, the given
- * configs, or one without which the records cannot arrive.
+ * Plans the configs by asking the cluster which ones it accepts, and changes nothing. Throws
+ * BrokerRefusedError if the cluster refuses the topic, the given configs, or one without which the
+ * records cannot arrive.
  */
 export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   const { source, target, needs, hasRecordsToSend } = facts
@@ -59,7 +74,8 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   const leftNames = [...left.replaced.keys()]
   const isUnknown = (name: string): boolean =>
     left.replaced.has(name) && left.replaced.get(name)?.was === undefined
-  // Once a restore has finished, the configs are the operator's.
+  // Once a restore has finished, the configs belong to the operator, and those of the source are
+  // not applied again.
   const isFinished = target.existed && !hasRecordsToSend && !left.isUnfinished
   const held = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftNames)
   const notes: TopicNote[] = []
@@ -82,7 +98,8 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   await target.validate(during)
   if (!left.isUnfinished && Object.keys(given).length > 0) await target.validate(after)
 
-  // The brokers' default may be far shorter than what the source had, and so it is no advice in place of that.
+  // If the source's limit is unknown or was refused, the previous value counts as unknown. The
+  // brokers' default may be far shorter, and must not be advised in its place.
   const lacksLimit = (name: string): boolean =>
     refused.has(name) || refused.has(POLICY) || (!target.existed && source.configState === 'unread')
   const replaced = Object.entries(during)
@@ -116,7 +133,11 @@ export async function planConfigs(facts: ConfigFacts): Promise<ConfigPlan> {
   return { during, after, replaced: Object.fromEntries(replaced), notes, isFinished }
 }
 
-/** A user who repeats a limit of the topic's retention accepts what it deletes, also where the cluster does not let anybody set it. */
+/**
+ * Returns the configs of `--config`, without any retention limit that repeats the topic's value and
+ * that the cluster refuses to set. Repeating a limit is how the user accepts what it deletes, which
+ * must also work on such a cluster.
+ */
 async function configsToSet({ target, given }: ConfigFacts): Promise<ConfigProperties> {
   const { own, effective } = target.configs
   const repeated = Object.entries(given).filter(
@@ -153,7 +174,10 @@ export function retentionAdvice({ after, replaced }: ConfigPlan): RestoredTopic[
   )
 }
 
-/** The same plan, at whose end these limits hold again. Null stands for the brokers' default. */
+/**
+ * Returns the plan with these retention limits among its final configs. Null stands for the
+ * brokers' default.
+ */
 export function withRetention(plan: ConfigPlan, limits: RestoredTopic['retention']): ConfigPlan {
   const own = Object.entries(limits).flatMap(([name, value]) =>
     value === null ? [] : [[name, value] as const],
@@ -162,9 +186,10 @@ export function withRetention(plan: ConfigPlan, limits: RestoredTopic['retention
 }
 
 /**
- * What it risks to send the records under these configs. Throws BrokerRefusedError if they cannot arrive, or if a retention that
- * the user has not given would delete some of them at once.
- * @param reasonFor why the cluster does not have the value that the restore asked for
+ * Returns the warnings about sending the records under these configs. Throws BrokerRefusedError if
+ * the records cannot arrive, or if a retention that the user has not given would delete some of
+ * them at once.
+ * @param reasonFor returns why the cluster does not have the value that the restore asked for
  */
 export function riskNotes(
   values: ConfigProperties,
@@ -181,7 +206,9 @@ export function riskNotes(
   return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
 
-/** Adds the configs of the source that this cluster takes, and a note on each other one. */
+/**
+ * Adds the configs of the source that this cluster accepts, and pushes a note for each other one.
+ */
 async function withSourceConfigs(
   held: ConfigProperties,
   { source, target }: ConfigFacts,
@@ -189,7 +216,8 @@ async function withSourceConfigs(
 ): Promise<AcceptedConfigs> {
   const { replicationFactor = Infinity } = target
   const all = { ...source.configs }
-  // The source had Kafka's default, and that of these brokers would remove records.
+  // A source without a policy had Kafka's default, `delete`, while the default of these brokers
+  // would compact the records.
   if (target.isCompacted) all[POLICY] ??= 'delete'
   if (Number(all[MIN_ISR]) > replicationFactor && held[MIN_ISR] === undefined) {
     notes.push({
@@ -208,7 +236,10 @@ async function withSourceConfigs(
   return accepted
 }
 
-/** Turns off what is in the way of the records, as far as the cluster allows it. */
+/**
+ * Adds the temporary configs that keep the records from being rejected, changed or deleted, as far
+ * as the cluster accepts them.
+ */
 async function withSuspended(
   base: ConfigProperties,
   staysOff: readonly string[],
@@ -223,7 +254,8 @@ async function withSuspended(
   ])
   const isMarked =
     hasPolicy(values, 'compact') || Object.keys(without(changes, staysOff)).length > 0
-  // Where configs cannot be put back, only those are set without which records would be lost.
+  // A cluster that cannot alter configs could not undo them, so it gets only those without which
+  // records would be lost.
   const dispensable = [
     'max.compaction.lag.ms',
     'compression.type',

@@ -1,16 +1,18 @@
 import type { SourceLog } from './source-log.ts'
 import type { TargetTopic } from './target-topic.ts'
 
-/** Negative for no limit. */
+/** The values of `retention.ms` and `retention.bytes`. A negative value means no limit. */
 interface Limits {
   readonly ms: number
   readonly bytes: number
 }
 
 /**
- * How many restored records the advised retention would delete at most, if it were turned on now. A broker deletes whole segments,
- * so it may keep some of them. Null if a limit is the brokers' default, and the cluster does not tell that.
- * @param advice null stands for the brokers' default
+ * Returns the most restored records that a retention would delete if it were turned on now. A
+ * broker deletes whole segments, so it may keep some of them. Returns null if a limit is the
+ * brokers' default, and the cluster does not reveal that.
+ * @param advice the retention configs that the restore would set or recommend; null stands for the
+ * brokers' default
  */
 export async function countExpiring(
   target: TargetTopic,
@@ -30,7 +32,10 @@ export async function countExpiring(
   return count
 }
 
-/** Retention deletes from the start of a log, so the count ends at the first record that stays. */
+/**
+ * Counts the expiring records of one partition. Retention deletes from the start of a log, so the
+ * count ends at the first record that stays.
+ */
 async function countIn(log: SourceLog, { ms, bytes }: Limits, nowMs: number): Promise<number> {
   const oldest = ms < 0 ? 0n : BigInt(Math.max(0, nowMs - ms))
   const isExpired = (timestamp: bigint): boolean => timestamp >= 0n && timestamp < oldest

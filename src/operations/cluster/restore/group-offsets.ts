@@ -1,3 +1,8 @@
+/**
+ * Restores the committed offsets of consumer groups into a running cluster. Restored records get
+ * new offsets without gaps, so each offset in the source's `__consumer_offsets` is translated, and
+ * then compared with what the group has committed in the cluster.
+ */
 import type { Cluster } from '../../../client/cluster.ts'
 import { offlineCoordinators } from '../../../client/group-listing.ts'
 import { nameOf, type Place } from '../../../client/place.ts'
@@ -16,11 +21,17 @@ import type { OnPlanNote } from './plan-notes.ts'
 
 export type SourceOffset = Place & Pick<RestoredOffset, 'groupId' | 'sourceOffset' | 'metadata'>
 export interface TranslatedOffset extends Omit<RestoredOffset, 'offsetBefore' | 'outcome'> {
-  /** Where the partition will end, if this run sends records to it. An offset beyond that is left over from an earlier topic. */
+  /**
+   * The log end offset after the restore, if this run sends records to the partition. A committed
+   * offset beyond it is left over from an earlier topic.
+   */
   readonly endOffset: bigint | undefined
 }
 
-/** The offsets that groups have committed in the source, however long ago. */
+/**
+ * Reads the offsets that groups have committed in the source, however long ago.
+ * @param around the log directories that the source's partitions are in
+ */
 export function sourceOffsets(
   around: NodePaths,
   onNote: (text: string) => void,
@@ -57,7 +68,10 @@ export function sourceOffsets(
   return { offsets: offsets.filter(({ sourceOffset }) => sourceOffset >= 0n), damage }
 }
 
-/** Notes the offsets that cannot be translated, because their partitions are in other log directories. */
+/**
+ * Warns about the offsets that cannot be translated, because their partitions are in log
+ * directories that the user has not named.
+ */
 export function noteAbsentOffsets(
   offsets: readonly SourceOffset[],
   { node }: NodePaths,
@@ -70,12 +84,15 @@ export function noteAbsentOffsets(
   )
 }
 
-/** Damage in one of Kafka's own topics, whose offsets mean nothing to the user. */
+/** Describes damage in one of Kafka's internal topics, whose offsets mean nothing to the user. */
 export function damageOf(partition: string, { message }: KafkatsError): RestoreDamage {
   return { partition, firstOffset: null, lastOffset: null, message }
 }
 
-/** A group's new offset is the base offset plus the records that are restored below its old one. */
+/**
+ * Translates the groups' offsets in one topic. A new offset is the base offset in the cluster plus
+ * the number of restored records below the old offset.
+ */
 export function translateOffsets(
   { target, partitions }: TopicPlan,
   offsetsIn: (partition: number) => readonly SourceOffset[],

@@ -5,24 +5,32 @@ import { InvalidInputError, StorageIoError } from '../../../base/errors.ts'
 import { diskFileSystem as fs, makeDurableDirectory, replaceFile } from '../../../storage/index.ts'
 import { findHomeDirectory } from '../../../base/platform/user.ts'
 
-/** A config that a restore has set for its own sake. */
+/** A config that a restore has set temporarily, with the value that it replaced. */
 export interface ReplacedConfig {
   readonly value: string
   /** The value to go back to; null for the brokers' default, and undefined if it is unknown. */
   readonly was?: string | null | undefined
 }
 
-/** Offsets are decimal text. */
+/**
+ * Where a restore put the records of one partition. Offsets are decimal strings, because they are
+ * stored as JSON.
+ */
 export interface SentPartition {
   readonly partition: number
-  /** The offsets of the restored records in the cluster. */
+  /**
+   * The offset of the first restored record in the cluster. `endOffset` is the offset after the
+   * last one.
+   */
   readonly baseOffset: string
   readonly endOffset: string
+  /** The log end offset of the source at that restore. */
   readonly sourceEndOffset: string
 }
 
+/** The contents of the restore journal of one topic. */
 export interface JournalEntry {
-  /** Null until the topic has been created. */
+  /** The id of the topic in the cluster; null until the topic has been created. */
   readonly topicId: string | null
   readonly isFinished: boolean
   readonly replaced: Readonly<Record<string, ReplacedConfig>>
@@ -35,21 +43,27 @@ const VERSION = 1
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * What the last restore into a topic did that the cluster cannot tell: the configs that it replaced, and where it put the records.
- * It is a JSON file in the user's state directory, because the source may be read-only.
+ * The restore journal of one topic. It records what the last restore into the topic did and the
+ * cluster cannot show: the configs that it replaced, and where it put the records. It is a JSON
+ * file in the user's state directory, because the source may be read-only. It is unrelated to the
+ * rollback journal of storage.
  */
 export class Journal {
   readonly path: string
   readonly #names: { readonly clusterId: string; readonly topic: string }
 
   constructor(clusterId: string, topic: string) {
-    // The name of a topic may be too long for a file, or differ from another only in case.
+    // The file name has a hash, because the name of a topic may be too long for a file, or differ
+    // from another only in case.
     const hash = createHash('sha256').update(`${clusterId}/${topic}`).digest('hex').slice(0, 16)
     this.path = join(stateDirectory(), 'kafkats', 'restore', `${topic.slice(0, 100)}-${hash}.json`)
     this.#names = { clusterId, topic }
   }
 
-  /** Undefined if there is none for the topic with this id. Throws InvalidInputError, StorageIoError. */
+  /**
+   * Returns the entry for the topic with this id, or undefined if there is none. Throws
+   * InvalidInputError, StorageIoError.
+   */
   read(topicId: string): JournalEntry | undefined {
     if (!existsSync(this.path)) return undefined
     const entry = parsed(fs.readFile(this.path, MAX_BYTES).toString())
@@ -62,7 +76,11 @@ export class Journal {
     )
   }
 
-  /** @returns why it could not be written. A restore goes on without it, because a container may have no writable directory. */
+  /**
+   * Replaces the entry.
+   * @returns the error if it could not be written. A restore goes on without its journal, because a
+   * container may have no writable directory.
+   */
   write(entry: JournalEntry): StorageIoError | undefined {
     try {
       makeDurableDirectory(fs, dirname(this.path))

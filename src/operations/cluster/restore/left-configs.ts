@@ -1,3 +1,9 @@
+/**
+ * Finds the temporary configs that an earlier restore has left on a topic in a running cluster, so
+ * that the next run can undo them. The evidence is the restore journal
+ * (operations/cluster/restore/journal.ts) and the marker, a value of `min.compaction.lag.ms` that
+ * only a restore sets.
+ */
 import {
   hasPolicy,
   isSameConfig,
@@ -9,19 +15,26 @@ import type { TargetTopic } from './target-topic.ts'
 import { CLAMPED_MS, MARKER, temporaryConfigs } from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 
-/** What an earlier restore has left in the configs of a topic. */
+/** The temporary configs that an earlier restore has left on a topic. */
 export interface LeftConfigs {
   readonly isUnfinished: boolean
   readonly replaced: ReadonlyMap<string, ReplacedConfig>
-  /** Those of them that no journal has. They look like a restore's, and what they have replaced is unknown. */
+  /**
+   * The names in `replaced` that the restore journal lacks. Their values look like those of a
+   * restore, and the values that they replaced are unknown.
+   */
   readonly guessed: readonly string[]
 }
 
+/** Whether a topic's own configs have the marker of an unfinished restore. */
 export function hasMarker(own: ConfigProperties): boolean {
   return own[MARKER.name] === MARKER.value || Number(own[MARKER.name]) === CLAMPED_MS
 }
 
-/** A config that the operator has changed since is the operator's. */
+/**
+ * Returns the leftover configs of a topic. A config that the operator has changed since the restore
+ * is not one of them.
+ */
 export function leftConfigs({ configs, earlier }: TargetTopic, needs: TopicNeeds): LeftConfigs {
   const { own, effective } = configs
   const isSet = (name: string, value: string): boolean =>

@@ -1,16 +1,25 @@
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 
-/** Makes a note one of a kind, which several topics, partitions or groups can have. */
+/**
+ * Marks a note to the user as one that can be merged with the same note about other topics,
+ * partitions or groups.
+ */
 export interface NoteKind {
-  /** The topic, partition or group. */
+  /** The name of the topic, partition or group that the note is about. */
   readonly name: string
-  /** The one note that stands for several of this kind. */
+  /**
+   * Returns the text of the merged note for a list of names. Notes with the same such text are of
+   * one kind.
+   */
   readonly ofSeveral: (names: string) => string
 }
 
 export type OnPlanNote = (text: string, kind?: NoteKind) => void
 
-/** Holds back the notes that have a kind while a restore is planned, so that each kind takes one note. */
+/**
+ * Buffers the notes that have a kind while a restore is planned, so that the user gets one note for
+ * each kind. Other notes are passed on at once.
+ */
 export class PlanNotes {
   readonly #onNote: (text: string) => void
   #held: (NoteKind & { readonly text: string })[] | undefined = []
@@ -24,7 +33,7 @@ export class PlanNotes {
     else this.#held.push({ ...kind, text })
   }
 
-  /** Passes on what is held, and every later note at once. */
+  /** Merges the buffered notes, and passes them on. Every later note is passed on at once. */
   close(): void {
     const kinds = Map.groupBy(this.#held ?? [], ({ ofSeveral }) => ofSeveral(''))
     this.#held = undefined

@@ -1,3 +1,8 @@
+/**
+ * Plans a `restore` of topics and their groups' offsets from stored logs into a running cluster.
+ * The plan says which records each partition still lacks, which configs change, and which offsets
+ * are committed.
+ */
 import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
 import { nameOf } from '../../../client/place.ts'
@@ -40,12 +45,18 @@ import { type OnPlanNote, PlanNotes } from './plan-notes.ts'
 
 export interface PlanOptions extends TopicSelection {
   readonly replicationFactor: number | undefined
-  /** Only records before this time are restored, and transactions that were committed before it. */
+  /**
+   * The time before which records must lie, and transactions must have been committed, to be
+   * restored; undefined for no limit.
+   */
   readonly untilTimestamp: bigint | undefined
-  /** These configs go before those of the source, for all topics. */
+  /** The configs of `--config`, which override those of the source for all topics. */
   readonly config: ConfigProperties
   readonly restoresGroups: boolean
-  /** Groups may get records again that they have read after an earlier restore. */
+  /**
+   * Whether groups may get records again that they have read after an earlier restore
+   * (`--redeliver`).
+   */
   readonly redelivers: boolean
 }
 
@@ -55,7 +66,11 @@ export interface RestorePlan {
   readonly summary: ClusterRestore
 }
 
-/** Reads the whole source and asks the cluster, and writes nothing but the hold. Throws as {@link planTopic}. */
+/**
+ * Reads the whole source, and compares it with the cluster. It writes nothing but the lease, which
+ * keeps a mirror from changing the source (operations/cluster/restore/source-hold.ts). Throws as
+ * {@link planTopic}.
+ */
 export async function planRestore(
   cluster: Cluster,
   given: Source,

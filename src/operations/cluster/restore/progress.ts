@@ -3,7 +3,11 @@ import { type OperationOptions, yieldToEventLoop } from '../../../sources/operat
 import { folderSource, sizeOfSources } from '../../../sources/read/record-source.ts'
 import type { OnRead } from './source-log.ts'
 
-/** Reports the progress of one pass over partitions, and lets the connections work meanwhile. */
+/**
+ * Returns the callback that reports the progress of a restore's read through the source's
+ * partitions. The callback also yields to the event loop, so that the connections to the cluster
+ * keep working.
+ */
 export function readProgress(
   paths: readonly PartitionPath[],
   { onProgress }: OperationOptions,

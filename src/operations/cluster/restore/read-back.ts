@@ -9,11 +9,18 @@ import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 export interface ReadBackOptions {
   readonly onRead: OnRead
   readonly onNote: (text: string) => void
-  /** The cluster has deleted restored records, which is no reason to give up the others. */
+  /**
+   * Called if the cluster has already deleted restored records, which is no reason to give up the
+   * others.
+   */
   readonly onLoss: (error: KafkatsError) => void
 }
 
-/** Compares the records of this run; the plan has compared the earlier ones. Throws TargetChangedError. */
+/**
+ * Reads the records that this run of a restore has sent back from the cluster, and compares them
+ * with the source. The records of earlier runs were compared during planning. Throws
+ * TargetChangedError.
+ */
 export async function readBack(
   { target, partitions }: TopicPlan,
   { onRead, onNote, onLoss }: ReadBackOptions,

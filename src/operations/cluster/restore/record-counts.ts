@@ -2,7 +2,10 @@ import { countWhile } from '../../../base/collections/count-while.ts'
 import type { Batch } from '../../../records/batch.ts'
 import type { SourceBatch } from '../../copy/source-batch.ts'
 
-/** How many records lie between two neighbouring positions, by the index of the later one. */
+/**
+ * The number of records between each two neighbouring positions, keyed by the index of the later
+ * position.
+ */
 type Counts = Map<number, number>
 
 export interface OpenTransaction {
@@ -10,7 +13,12 @@ export interface OpenTransaction {
   readonly firstOffset: bigint
 }
 
-/** Counts the records to restore below the positions of groups. Those of a transaction count when it ends. */
+/**
+ * Counts the records of a source partition that a restore sends, in total and below each of some
+ * positions. A position is an offset of the source, such as a group's committed offset, and the
+ * count below it gives the matching offset in the cluster. The records of a transaction are counted
+ * only when it ends, and only if it is restored.
+ */
 export class RecordCounts {
   readonly #positions: readonly bigint[]
   readonly #counts: Counts = new Map()
@@ -45,7 +53,10 @@ export class RecordCounts {
     else outcomes.push({ lastOffset, isTaken })
   }
 
-  /** Whether the records of a batch that was added have counted. */
+  /**
+   * Whether the records of a batch that was added are restored: it is not transactional, or its
+   * transaction has ended and was counted.
+   */
   has(batch: Batch): boolean {
     if (!batch.isTransactional) return true
     const { producerId, baseOffset } = batch
@@ -54,7 +65,7 @@ export class RecordCounts {
     return outcomes[ended]?.isTaken === true
   }
 
-  /** All records, and those below each position. */
+  /** Returns the number of all records, and of those below each position. */
   totals(): { readonly records: number; readonly below: ReadonlyMap<bigint, number> } {
     let sum = 0
     const below = new Map(

@@ -1,4 +1,9 @@
-/** A topic that retention has emptied looks like one that was never restored, although groups have read its records. */
+/**
+ * Keeps a repeated restore from delivering records to consumer groups a second time. A restored
+ * topic that retention has emptied looks like one that was never restored, although groups have
+ * read its records. The restore journal (operations/cluster/restore/journal.ts) tells the two
+ * apart.
+ */
 import { nameOf } from '../../../client/place.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import { namesText } from '../../../internal-topics/placement/notes.ts'
@@ -6,16 +11,26 @@ import type { JournalEntry } from './journal.ts'
 import type { RestoredOffset } from './result.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
-/** The first records to send to a partition were there before, at these offsets. */
+/**
+ * The offsets in the cluster at which an earlier restore had put the first records that this one
+ * sends to a partition. The end is exclusive.
+ */
 interface EarlierCopy {
   readonly startOffset: bigint
   readonly endOffset: bigint
-  /** Where they begin this time. */
+  /** The offset at which those records begin this time. */
   readonly baseOffset: bigint
+  /**
+   * Whether the earlier restore is only inferred from the record counts, because there is no
+   * restore journal.
+   */
   readonly isGuess: boolean
 }
 
-/** What the journal needs to know the records of this restore again. */
+/**
+ * Returns the fields of the restore journal by which a later run recognizes the records of this
+ * one.
+ */
 export function sentRecords({
   source,
   partitions,
@@ -32,9 +47,10 @@ export function sentRecords({
 }
 
 /**
- * Throws InvalidArgumentError if this restore would put a group before records that it has read after an earlier one. Other groups, and
- * those of the original topic, get only the plan's note, because test suites empty and fill a topic in just that way.
- * @param offsets where this restore puts groups
+ * Throws InvalidArgumentError if this restore would put a group before records that it has read
+ * after an earlier one. Other groups, and those of the topic that the source was copied from, get
+ * only the plan's note, because test suites empty and fill a topic in just that way.
+ * @param offsets the offsets that this restore commits for groups
  */
 export function refuseRedelivery(
   topics: readonly TopicPlan[],
@@ -64,7 +80,8 @@ export function refuseRedelivery(
 function earlierCopies(plan: TopicPlan): (readonly [partition: string, EarlierCopy])[] {
   const { target, partitions } = plan
   const { earlier, name: topic } = target
-  // Without a journal, the sign is that every partition has had exactly as many records as the source.
+  // If there is no restore journal, an earlier restore is assumed if every partition has had
+  // exactly as many records as the source.
   const isGuess =
     earlier === undefined &&
     partitions.every(

@@ -2,11 +2,11 @@ import type { FormerRetention } from '../../../internal-topics/placement/destina
 import type { MirrorState } from '../../../internal-topics/placement/mirror-state.ts'
 import type { ConfigProperties } from '../../../storage/index.ts'
 
-/** A place in the source that cannot be read. */
+/** A part of the source that cannot be read. */
 export interface RestoreDamage {
   /** The name of the partition in the source. */
   readonly partition: string
-  /** The offsets that are affected; null if that is not known. */
+  /** The first and last affected offsets, both included. Each is null if it is not known. */
   readonly firstOffset: bigint | null
   readonly lastOffset: bigint | null
   readonly message: string
@@ -14,25 +14,28 @@ export interface RestoreDamage {
 
 export interface RestoredPartition {
   readonly partition: number
-  /** The committed records that the source has. */
+  /** The number of committed records that the source has. */
   readonly records: number
-  /** Those of them that the cluster had before this run. */
+  /** The number of those records that the cluster had before this run. */
   readonly recordsBefore: number
   /** The offset of the first record in the cluster. The others follow it without a gap. */
   readonly baseOffset: bigint
 }
 
 export interface RestoredTopic {
-  /** Its name in the cluster. */
+  /** The topic's name in the cluster. */
   readonly topic: string
   readonly sourceTopic: string
   readonly existed: boolean
   readonly partitionCount: number
-  /** Null if the cluster chooses it and does not tell. */
+  /** The replication factor; null if the cluster chooses it and does not report it. */
   readonly replicationFactor: number | null
   /** The topic's own configs after the restore. */
   readonly config: ConfigProperties
-  /** If it is false, the brokers' default retention may delete what the topic used to keep. */
+  /**
+   * Whether the source's configs are known. If not, the brokers' default retention may delete
+   * records that the topic used to keep.
+   */
   readonly hasSourceConfigs: boolean
   /** The configs that turn retention on again, as far as they are known. Null stands for the brokers' default. */
   readonly retention: FormerRetention
@@ -51,23 +54,26 @@ export interface RestoredOffset {
   /** The offset of the same record in the cluster. */
   readonly offset: bigint
   readonly metadata: string
-  /** What the group had committed in the cluster; null for nothing. */
+  /** The offset that the group had committed in the cluster; null if it had none. */
   readonly offsetBefore: bigint | null
-  /** `kept`: the group is there or further already. After `has-members` and `failed` it is not. */
+  /**
+   * The result for this offset. `kept` means that the group was already at or beyond it. After
+   * `has-members` and `failed`, it is not committed.
+   */
   readonly outcome: 'committed' | 'kept' | 'has-members' | 'failed'
 }
 
 /** What a restore into a cluster has done, or would do. */
 export interface ClusterRestore {
-  /** False for a plan. */
+  /** Whether the restore was carried out; false for a plan. */
   readonly executed: boolean
-  /** The records were read back, and are those of the source. */
+  /** Whether the records were read back, and equal those of the source. */
   readonly compared: boolean
   readonly topics: readonly RestoredTopic[]
   readonly offsets: readonly RestoredOffset[]
   readonly damage: readonly RestoreDamage[]
   /** The chosen topics that the source's metadata log has, and of which the source has no partition. */
   readonly absentTopics: readonly string[]
-  /** What the source lacks of these topics; null if it is no mirror. */
+  /** The mirror's record of what it lacks of these topics; null if the source is not a mirror. */
   readonly mirror: MirrorState | null
 }

@@ -32,22 +32,28 @@ import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
 export interface RestoreOptions extends PlanOptions {
   readonly dryRun: boolean
-  /** Restores what can be read of a damaged source. */
+  /**
+   * Whether the readable records of a damaged source are restored. Otherwise damage stops the
+   * restore.
+   */
   readonly skipDamaged: boolean
+  /** Whether the restored records are read back and compared with the source. */
   readonly compares: boolean
   readonly limit?: ThroughputLimit | undefined
   readonly onPlan: (plan: ClusterRestore) => void
-  /** Is asked before the first write. */
+  /** Asks the user for confirmation before the first write. */
   readonly confirms: (plan: ClusterRestore) => Promise<boolean>
   /** Runs one pass over the source, and shows its progress. */
   readonly runPass: <T>(name: string, work: (options: OperationOptions) => Promise<T>) => Promise<T>
-  /** Takes each failure after which there is still a result. */
+  /** Receives each error after which the restore still returns a result. */
   readonly onError: (error: KafkatsError) => void
 }
 
 /**
- * Restores topics and the offsets of their groups into a running cluster. What is left to do follows from the cluster and the
- * journal, so the process may end at any point. The offsets come last, so that no group stands at a record that is not there.
+ * Restores topics and the offsets of their groups into a running cluster. The remaining work
+ * follows from the cluster and the restore journal (operations/cluster/restore/journal.ts), so the
+ * process may end at any point, and the same command continues it. The offsets come last, so that
+ * no group points at a record that is not there.
  *
  * Throws as {@link planRestore}, and BrokerRefusedError or BrokerUnreachableError while it writes.
  */
@@ -75,7 +81,8 @@ export function restoreIntoCluster(
       hold.finish(offsets)
       return { ...summary, executed: true, ...restored, offsets }
     } catch (error) {
-      // A refusal that is no broker's says that the topic has changed, and there a repeated restore cannot continue.
+      // A BrokerRefusedError without a Kafka error code means that the topic has changed, so a
+      // repeated restore could not continue.
       const isFinal = error instanceof BrokerRefusedError && error.kafkaError === undefined
       if (!isOfCluster(error) || isFinal) throw error
       const hints = [
@@ -87,7 +94,7 @@ export function restoreIntoCluster(
   }).finally(() => hold.close())
 }
 
-/** Why the source is restored only with `--skip-damaged`. */
+/** Returns the errors that stop the restore unless `--skip-damaged` is given. */
 function sourceRefusals({ summary, topics }: RestorePlan): KafkatsError[] {
   const errors: KafkatsError[] = []
   if (summary.damage.length > 0) {

@@ -10,7 +10,7 @@ import { openCountOf, sendInTurns, type Transfer } from '../send-in-turns.ts'
 import type { OnRead } from './source-log.ts'
 import type { TopicPlan } from './topic-plan.ts'
 
-/** Kafka's error for a codec, and that of Event Hubs. */
+/** The errors with which Kafka and Event Hubs refuse a codec. */
 const CODEC_ERRORS = ['UNSUPPORTED_COMPRESSION_TYPE', 'UNSUPPORTED_FOR_MESSAGE_FORMAT']
 
 interface Sending {
@@ -18,7 +18,11 @@ interface Sending {
   readonly limit: ThroughputLimit | undefined
 }
 
-/** Sends the records that a topic lacks. Throws BrokerRefusedError, BrokerUnreachableError. */
+/**
+ * Sends the records of a restore that the topic in the cluster still lacks. If the cluster refuses
+ * their codec, the rest is sent without compression. Throws BrokerRefusedError,
+ * BrokerUnreachableError.
+ */
 export async function sendRecords(
   plan: TopicPlan,
   { onNote, ...sending }: Sending & { readonly onNote: (text: string) => void },
@@ -37,7 +41,11 @@ export async function sendRecords(
   }
 }
 
-/** @param appended how many records each partition of the plan has in the cluster; it is kept up to date */
+/**
+ * Sends each partition's remaining records, and checks that they get the planned offsets.
+ * @param appended how many records each partition of the plan has in the cluster; it is kept up to
+ * date
+ */
 async function sendRest(
   { target, partitions }: TopicPlan,
   appended: number[],
@@ -46,7 +54,8 @@ async function sendRest(
   const { cluster, name } = target
   const producer = await newProducer(cluster)
   const topic = new TopicProducer(cluster, producer !== undefined)
-  // The plan may be old by now: it has waited for consent, and for the earlier topics.
+  // The offsets are listed again, because the plan has waited for the user's confirmation and for
+  // the earlier topics.
   const ranges = await target.ranges()
   const leaders = await cluster.retrying(() => cluster.currentLeadersOf(name))
   const openCount = openCountOf(partitions.map(({ log }) => log.path.fs))

@@ -1,3 +1,7 @@
+/**
+ * Finds the damage in the source of a restore before anything is sent: damaged bytes, lost offsets
+ * and whole partitions that are missing.
+ */
 import { highest } from '../../../base/collections/highest.ts'
 import { logFileName, type TopicPartition } from '../../../storage/index.ts'
 import { absenceText, fateText, reasonOf } from '../../../sources/losses/absence.ts'
@@ -14,11 +18,15 @@ import { Survey } from '../../repair/refill/survey.ts'
 import type { RestoreDamage } from './result.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
-/** The damaged bytes and the lost offsets of a log. Offsets of unknown fate get a note, and so does a last write that a crash has cut. */
+/**
+ * Returns the damaged bytes and the lost offsets of a log. Missing offsets that may or may not be
+ * lost get only a note, and so does a last write that a crash has left incomplete.
+ */
 export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage[] {
   const { fs, name: partition } = path
   const log = new Replica(fs, path)
-  // The checkpoints are read before the log, to which a broker may be appending.
+  // The expected log, which is what the checkpoints and other side files say that the log held, is
+  // read first, because a broker may be appending to the log.
   const { former } = log
   const holes = holesOf({ log, former, survey: new Survey(log), options: { fs, config: {} } })
   return holes.flatMap(({ segment, position, end, from, to, where, isTail, absence }) => {
@@ -46,16 +54,23 @@ export function damageIn(path: PartitionPath, onNote: OnPlanNote): RestoreDamage
   })
 }
 
-/** A broker cuts a tail only after a crash. In a closed log, some tails keep it from loading the partition, which `verify` calls damage. */
+/**
+ * Whether a broker would load the log despite its incomplete tail. A broker truncates a tail only
+ * after a crash. After a clean shutdown, some tails keep it from loading the partition, which
+ * `verify` reports as damage.
+ */
 function isLoaded({ fs, dir, root }: FormerLog): boolean {
   return root?.cleanShutdown !== true || tryLoading(fs, dir, root)?.refusal === undefined
 }
 
-/** What the log directories of a source lack of the wanted topics. */
+/** The wanted partitions and topics that the log directories of a source lack. */
 export interface AbsentLogs {
   /** The partitions that have lost their whole log. */
   readonly damage: readonly RestoreDamage[]
-  /** The topics of the metadata log that have no directory. The survey reports them. */
+  /**
+   * The topics of the metadata log that have no directory. The check of the source's completeness
+   * reports them (sources/locate/survey.ts).
+   */
   readonly topics: readonly string[]
 }
 

@@ -1,3 +1,10 @@
+/**
+ * Protects the source of a restore if it is the log directory of a mirror, the running copy of a
+ * cluster that the `mirror` command keeps. The restore writes a lease into that directory: a file
+ * that tells the mirror to remove nothing from the topics, or not to copy them
+ * (internal-topics/placement/mirror-holds.ts). Otherwise the mirror could replace the source with
+ * the half-restored topic.
+ */
 import { randomUUID } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { StorageIoError } from '../../../base/errors.ts'
@@ -30,14 +37,19 @@ import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
 interface HeldMirror {
   readonly root: string
-  /** The mirror follows the cluster that the restore writes to. */
+  /** Whether the mirror follows the cluster that the restore writes to. */
   readonly followsTarget: boolean
-  /** It has `--keep`, and would so have the records of a refilled partition twice. */
+  /**
+   * Whether the mirror has `--keep`, and so would have the records of a refilled partition twice.
+   */
   readonly keeps: boolean
   hold: MirrorHold
 }
 
-/** Keeps the mirrors that a restore reads from changing its topics, from the plan until this run or a later one has finished. */
+/**
+ * The leases on all mirrors that a restore reads. They last from the plan until this run or a later
+ * one has finished.
+ */
 export class SourceHold {
   readonly #source: Source
   readonly #dryRun: boolean
@@ -48,10 +60,14 @@ export class SourceHold {
     this.#dryRun = dryRun
   }
 
-  /** Call this before the records are read. A dry run only gets the notes. */
+  /**
+   * Writes a lease into each mirror. Call this before the records are read. A dry run writes
+   * nothing, and only gets the notes.
+   */
   take(topics: readonly SourceTopic[], clusterId: string): void {
     for (const [root, own] of Map.groupBy(topics, ({ partitions }) => partitions[0]?.root)) {
-      // No mirror runs in an archive or a bucket.
+      // The mirror's file is looked for only on the disk, because no mirror runs in an archive or a
+      // bucket.
       const origin =
         root === undefined ? undefined : readMirrorFile(diskFileSystem, join(root, MIRROR_NAME))
       if (root === undefined || origin === undefined) continue
@@ -89,7 +105,10 @@ export class SourceHold {
     }
   }
 
-  /** Call this before the first write to the cluster. From then on the hold outlasts the process. */
+  /**
+   * Moves the leases to the stage `writing`, in which they outlast the process. Call this before
+   * the first write to the cluster.
+   */
   beginWriting(plans: readonly TopicPlan[]): void {
     const byName = new Map(plans.map((plan) => [plan.target.name, plan]))
     for (const mirror of this.#mirrors) {
@@ -109,8 +128,9 @@ export class SourceHold {
   }
 
   /**
-   * Releases the topics, also for earlier runs, which `--rename` may have replaced. One whose offsets are not all committed needs
-   * another run, and stays held.
+   * Releases the topics, also from the leases of interrupted earlier runs, which a run with
+   * `--rename` may have replaced. A topic whose offsets are not all committed needs another run,
+   * and stays leased.
    */
   finish(offsets: readonly RestoredOffset[]): void {
     const open = new Set(
@@ -132,7 +152,10 @@ export class SourceHold {
     }
   }
 
-  /** Ends the hold of a run that has written nothing, and notes any other that stays. */
+  /**
+   * Ends the lease of a run that has written nothing, and tells the user about any lease that
+   * stays.
+   */
   close(): void {
     for (const { hold } of this.#mirrors) {
       if (hold.stage === 'planning') releaseTopics(hold, () => true)
@@ -152,7 +175,10 @@ function wasInterrupted({ stage, owner, path }: MirrorHold): boolean {
   return stage !== 'finished' && (owner.pid === process.pid || isOwnerAlive(owner, path) !== true)
 }
 
-/** The partitions of the original topic that get records which they had at lower offsets. */
+/**
+ * Returns the refilled partitions: those of the very topic that the source was copied from which
+ * get records again that they once had at lower offsets.
+ */
 function refilledBy({ target, partitions }: TopicPlan): HeldTopic['refilled'] {
   return partitions
     .filter(({ log, baseOffset }) => target.isOriginal && log.recordsBelow(baseOffset) > 0)
@@ -163,7 +189,11 @@ function refilledBy({ target, partitions }: TopicPlan): HeldTopic['refilled'] {
     }))
 }
 
-/** Without a hold, a mirror copies a topic that is half restored, and that copy then equals the cluster. */
+/**
+ * Returns a warning for each topic that seems complete only because the mirror has copied it from
+ * the target. Without a lease, a mirror copies a topic that is half restored, and that copy then
+ * equals the cluster.
+ */
 export function selfComparisonNotes(plans: readonly TopicPlan[]): string[] {
   return plans.flatMap(
     ({

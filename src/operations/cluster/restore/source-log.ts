@@ -19,13 +19,19 @@ import { damageIn } from './source-damage.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
-/** Counts the bytes of the source that were read. The reader waits for what it returns. */
+/**
+ * Receives the number of bytes of the source that were read, for the progress. The reader awaits
+ * the result.
+ */
 export type OnRead = (bytes: number) => Promise<void> | undefined
 
 export interface SourceLogOptions {
   readonly skipDamaged: boolean
   readonly untilTimestamp: bigint | undefined
-  /** The offsets below which the records are to be counted. */
+  /**
+   * The offsets of the source below which the records are to be counted, such as those that groups
+   * have committed.
+   */
   readonly positions: readonly bigint[]
   readonly needs: TopicNeeds
   readonly onRead: OnRead
@@ -33,18 +39,22 @@ export interface SourceLogOptions {
 }
 
 /**
- * The records to restore of one partition. A first pass decides which they are, so that every later pass gives the same ones, even
- * while a mirror appends.
+ * The records of one source partition that a restore sends. A first pass over the log decides which
+ * they are, so that every later pass yields the same ones, even while a mirror appends.
  *
- * They are what a consumer of committed records would get if a broker started on this log. That includes records above the
- * checkpoint of the high watermark, which is some seconds old, and those behind a transaction that never ended.
+ * They are the records that a `read_committed` consumer would get if a broker started on this log.
+ * That includes records above the checkpoint of the high watermark, which is some seconds old, and
+ * those after a transaction that never ended.
  */
 export class SourceLog {
   readonly path: PartitionPath
   readonly damage: RestoreDamage[]
   /** The offset after the last readable batch. */
   endOffset: bigint
-  /** Both are of all batches with records, also of those that are left out. */
+  /**
+   * The total size of all data batches, including those that are left out. `maxTimestamp` covers
+   * the same batches.
+   */
   sizeInBytes = 0
   maxTimestamp = NO_TIMESTAMP
   readonly #source: RecordSource
@@ -53,9 +63,15 @@ export class SourceLog {
   readonly #transactions: TransactionOutcomes
   /** The last offsets of the batches whose checksums are right, and whose records cannot be read. */
   readonly #unreadable = new Set<bigint>()
-  /** Where the first batch ends, and how many of its records are taken. */
+  /**
+   * The last offset and record count of the first batch, by which a later pass detects that the
+   * start of the log has changed.
+   */
   #head: string | undefined
-  /** The records of {@link sizeInBytes}, and their bytes without the headers of their batches, which a restore may join. */
+  /**
+   * The number of records in the batches of {@link sizeInBytes}, and their bytes without the batch
+   * headers, because a restore may join batches.
+   */
   readonly #stored = { records: 0, bytes: 0 }
   #totals: ReturnType<RecordCounts['totals']> | undefined
 
@@ -80,12 +96,18 @@ export class SourceLog {
     return this.#totals?.records ?? 0
   }
 
-  /** @param position one of {@link SourceLogOptions.positions} */
+  /**
+   * Returns the number of records to restore below an offset of the source.
+   * @param position one of {@link SourceLogOptions.positions}
+   */
   recordsBelow(position: bigint): number {
     return this.#totals?.below.get(position) ?? 0
   }
 
-  /** The records in order, without the first `skipped`. Throws InvalidInputError if the log has lost records since the first pass. */
+  /**
+   * Yields the records to restore in order, without the first `skipped`. Throws InvalidInputError
+   * if the log has lost records since the first pass.
+   */
   async *batches(skipped: number, onRead: OnRead): AsyncGenerator<SourceBatch, void> {
     const pass = await this.#source.open({ corrects: true, endOffset: this.endOffset })
     try {
@@ -189,7 +211,11 @@ export class SourceLog {
     }
   }
 
-  /** @param nextTimestamp of the batch after the marker, whose own time is lost */
+  /**
+   * Ends a transaction whose marker is lost, with the outcome that was inferred for it.
+   * @param nextTimestamp the timestamp of the batch after the marker, which stands in for the
+   * marker's own
+   */
   #endByLost(marker: LostMarker, nextTimestamp?: bigint): void {
     const { producerId, firstOffset, lastOffset, outcome } = marker
     const { untilTimestamp: until, skipDamaged, onNote } = this.#options

@@ -1,3 +1,8 @@
+/**
+ * Chooses the topics that a restore sends to a running cluster, and collects what the source knows
+ * about each: its partitions, configs and new name. The source is the set of paths that the user
+ * has named (sources/locate/source.ts), which may be a log directory of a broker or of a mirror.
+ */
 import { TopicPattern } from '../../../internal-topics/topic-pattern.ts'
 import { InvalidArgumentError } from '../../../base/errors.ts'
 import {
@@ -26,11 +31,11 @@ import { absentLogs } from './source-damage.ts'
 import { type Need, notedNodeOf, survey } from '../../../sources/locate/survey.ts'
 import type { OnPlanNote } from './plan-notes.ts'
 
-/** What becomes of the topics that the source has chosen. */
+/** The options that exclude or rename topics of the source. */
 export interface TopicSelection {
   /** Names or regular expressions of topics to leave out. */
   readonly excluded: readonly string[]
-  /** New names, by the names in the source. */
+  /** The new names of topics, keyed by their names in the source. */
   readonly renames: ReadonlyMap<string, string>
 }
 
@@ -39,26 +44,38 @@ export interface SourceTopic {
   readonly name: string
   readonly targetName: string
   readonly partitions: readonly PartitionPath[]
-  /** Undefined if no metadata log has the topic. */
+  /**
+   * The topic's partition count and replication factor; undefined if no metadata log has the topic.
+   */
   readonly layout:
     | { readonly partitionCount: number; readonly replicationFactor: number }
     | undefined
   readonly configs: ConfigProperties
-  /** `unread`: a mirror has recorded that it lacks them. `unknown`: nothing tells whether the topic had any. */
+  /**
+   * Whether `configs` can be trusted. `unread` means that a mirror has recorded that it could not
+   * read them, and `unknown` that nothing shows whether the topic had any.
+   */
   readonly configState: 'known' | 'unread' | 'unknown'
   readonly topicId: string | undefined
-  /** The offsets that groups have committed under its name are those of a later topic. */
+  /**
+   * Whether a later topic with another id has taken this name, so that the groups' committed
+   * offsets belong to that topic.
+   */
   readonly isReplaced: boolean
-  /** A mirror has recorded that it may have missed tombstones. */
+  /** Whether a mirror has recorded that it may have missed tombstones. */
   readonly mayLackTombstones: boolean
 }
 
-/** These name the brokers of the old cluster. */
+/** The configs that are not restored, because they name the brokers of the old cluster. */
 const THROTTLED_REPLICAS = /\.throttled\.replicas$/
 
 const SKIPPING = '--skip-damaged restores only what is here'
 
-/** The offsets of groups can be restored only together with their records. A backup may leave their whole topic out on purpose. */
+/**
+ * Declares that a restore needs the partitions of `__consumer_offsets` that are elsewhere, because
+ * the offsets of groups can be restored only together with their records. Partitions that are
+ * simply missing are not required, because a backup may leave out that topic on purpose.
+ */
 const NEED_OF_GROUPS: Need = {
   isNeeded: ({ topic, whereabouts }) => topic === OFFSETS_TOPIC && whereabouts.kind !== 'missing',
   otherwise: '--no-groups restores no offsets of groups, and --skip-damaged those that are here',
@@ -75,7 +92,7 @@ export function nodeAroundSource(source: Source): NodePaths | undefined {
   return roots.size === 0 ? undefined : new Source(source.fs, [...roots]).node()
 }
 
-/** Undefined unless the source is in a mirror. */
+/** Returns the state that a mirror has recorded, or undefined unless the source is in a mirror. */
 export function mirrorStateOf(
   { fs }: Source,
   around: NodePaths | undefined,
@@ -83,7 +100,10 @@ export function mirrorStateOf(
   return around?.roots.flatMap(({ dir }) => readMirrorState(fs, dir) ?? [])[0]
 }
 
-/** Tells whether a topic is to be restored, even if its partitions are lost. Throws InvalidArgumentError for an exclusion that fits none, or fewer than it seems to. */
+/**
+ * Returns a function that says whether a topic is to be restored, even if its partitions are lost.
+ * Throws InvalidArgumentError for an exclusion that matches no topic, or fewer than it seems to.
+ */
 export function topicFilter(
   source: Source,
   around: NodePaths | undefined,
@@ -110,7 +130,11 @@ export function topicFilter(
   return isWanted
 }
 
-/** The topics to restore, after notes on what is not known of them. Throws InvalidArgumentError for names that do not fit the source, and for a source that is only a part. */
+/**
+ * Returns the topics to restore, and passes on notes about what is not known of them. Throws
+ * InvalidArgumentError for names that do not fit the source, and for a source that has only a part
+ * of a topic.
+ */
 export function sourceTopics(
   source: Source,
   around: NodePaths | undefined,
@@ -183,7 +207,8 @@ export function sourceTopics(
       : `${SKIPPING}, and the other records cannot be added afterwards`,
   })
   if (!selection.skipDamaged) source.omissions.refuse()
-  // The user sees them before the question whether to begin.
+  // The omissions for lost data (sources/omission.ts) are reported now, so that the user sees them
+  // before being asked to confirm.
   source.omissions.take('lost').forEach(source.omissions.onOmission)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
   for (const text of remoteNotes(read, outcome)) source.note(text)
@@ -196,16 +221,16 @@ export function sourceTopics(
   return topics
 }
 
-/** Each partition of each wanted topic is needed, wherever it is. */
+/** Declares that a restore needs each partition of each wanted topic, wherever it is. */
 function needOfTopics(
   source: Source,
   around: NodePaths | undefined,
   topics: readonly SourceTopic[],
   isWanted: (topic: string) => boolean,
 ): Need {
-  // The metadata log has the partitions of the later topic.
+  // A replaced topic is left out, because the metadata log has the partitions of the later topic.
   const names = new Set(topics.filter((each) => !each.isReplaced).map(({ name }) => name))
-  // The plan reports the lost partitions as damage.
+  // Lost partitions are left out, because the plan reports them as damage.
   const lost = around && namesRoots(source) ? absentLogs(source, around, isWanted).damage : []
   const lostNames = new Set(lost.map(({ partition }) => partition))
   const isNumbered = ({ topic, partition }: TopicPartition): boolean =>

@@ -1,4 +1,9 @@
-/** Earlier releases restored what only a stale node has. Such a restore continues as it began. */
+/**
+ * Lets a restore continue with data that only a stale node of the source has: a topic that the
+ * cluster had deleted, or records that other replicas have removed. A new restore leaves such data
+ * out, but earlier releases restored it, and a restore that one of them began must continue with
+ * the same records.
+ */
 import type { Cluster } from '../../../client/cluster.ts'
 import { listOffsets, LOG_END, LOG_START } from '../../../client/list-offsets.ts'
 import { configsIfDescribed } from '../../../client/topic-admin.ts'
@@ -9,7 +14,10 @@ import { readTopics } from '../summary/partitions.ts'
 import { hasMarker } from './left-configs.ts'
 import type { TopicSelection } from './source-topics.ts'
 
-/** The source with those of its deleted topics that get a new name, or whose restore has begun. */
+/**
+ * Returns the source with those of its deleted topics included that `--rename` names, or whose
+ * restore has begun.
+ */
 export async function withDeletedTopics(
   cluster: Cluster,
   source: Source,
@@ -37,7 +45,10 @@ export async function withDeletedTopics(
   return source.with({ namedTopics })
 }
 
-/** The replicas that end like a chosen one and may have records that it lacks, by the chosen one's directory. */
+/**
+ * Returns the replicas that end where the chosen replica does and may have records that it lacks,
+ * keyed by the chosen replica's directory.
+ */
 export function fullerReplicas(source: Source): ReadonlyMap<string, readonly PartitionPath[]> {
   return new Map(
     source.replicas().flatMap(({ best, replicas }) => {

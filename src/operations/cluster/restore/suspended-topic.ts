@@ -14,14 +14,22 @@ import type { TopicNote } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan, turnsRetentionOn } from './topic-plan.ts'
 
 /**
- * Gives a topic its temporary configs, and takes them back. The journal has each before the cluster does. A cluster may accept a
- * config and then clamp or ignore it, so what it describes counts. Each step returns what the plan could not say.
+ * Gives a topic the temporary configs that suspend its retention, compaction and limits during a
+ * restore, and removes them afterwards. The steps are {@link begin}, {@link suspend} and
+ * {@link finish}, and each returns the warnings that the plan could not foresee.
+ *
+ * Each config is in the restore journal (operations/cluster/restore/journal.ts) before it is set in
+ * the cluster. A cluster may accept a config and then clamp or ignore it, so the values that it
+ * describes are the ones that count.
  */
 export class SuspendedTopic {
   readonly plan: TopicPlan
-  /** The planned configs, corrected by what the cluster has made of them. */
+  /** The planned configs, corrected to the values that the cluster has applied. */
   configs: ConfigPlan
-  /** The planned count, corrected for the time that the restore has taken. */
+  /**
+   * The number of restored records that retention would delete. It starts as planned, and is
+   * corrected for the time that the restore has taken.
+   */
   expiringRecords: number | null
   readonly #hasRecordsToSend: boolean
 
@@ -32,7 +40,7 @@ export class SuspendedTopic {
     this.#hasRecordsToSend = plan.partitions.some(isIncomplete)
   }
 
-  /** Writes the journal, before anything is changed. */
+  /** Writes the restore journal, before anything is changed. */
   begin(): TopicNote[] {
     const error = this.#hasRecordsToSend ? this.#record(false) : undefined
     if (error === undefined) return []
@@ -117,7 +125,8 @@ export class SuspendedTopic {
       after: withValuesOf(after, own, differing),
       ...(staysUncompacted && { replaced: {} }),
     }
-    // Where retention could not be turned off, no advice shows the topic's own limit.
+    // If retention could not be turned off, no advice names the topic's own limit, so the note
+    // does.
     const ownLimit = (name: string): string => {
       const { was } = replaced[name] ?? {}
       return typeof was === 'string' && was !== after[name] ? ` (its own value was ${was})` : ''
@@ -133,7 +142,10 @@ export class SuspendedTopic {
     }))
   }
 
-  /** Adds the topic's limits to the final configs, unless records have expired meanwhile or the cluster does not take them. */
+  /**
+   * Adds the topic's retention limits to the final configs, unless records have expired meanwhile
+   * or the cluster does not accept the limits.
+   */
   async #planRetention(): Promise<void> {
     const { target, partitions, limits } = this.plan
     const logs = partitions.map(({ log }) => log)

@@ -1,18 +1,23 @@
+/**
+ * The final checks and warnings of a restore's plan, about the records that the topics in the
+ * cluster already have.
+ */
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 import { joinedNotes } from './topic-notes.ts'
 import { isIncomplete, type TopicPlan } from './topic-plan.ts'
 
 /**
- * Throws InvalidArgumentError for a topic that would not end up with each record of the source once, although the records that it
- * has are equal as far as they go.
- * @param endsAtTime the topics are to be as they were at a time
+ * Throws InvalidArgumentError for a topic that would not end up with each record of the source
+ * exactly once, although the records that it has equal the source's as far as they go.
+ * @param endsAtTime whether the topics are to be restored to their state at a given time
  */
 export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): void {
   const isRepeated = topics.some(hasEqual)
   for (const topic of topics) {
     const { target, partitions } = topic
     const isOurs = partitions.some(({ records }) => records > 0) ? hasEqual(topic) : isRepeated
-    // Applications write to a topic once it is restored.
+    // A topic that is fully restored may have later records, because applications write to it
+    // afterwards.
     const mayBeLonger = isOurs && !endsAtTime && !partitions.some(isIncomplete)
     for (const {
       partition,
@@ -49,7 +54,10 @@ function hasEqual({ partitions }: TopicPlan): boolean {
   return partitions.some(({ equal }) => equal > 0)
 }
 
-/** What an operator may not expect of the plan, with one sentence for all topics that it concerns. */
+/**
+ * Returns warnings about results of the plan that an operator may not expect, each with one
+ * sentence for all topics that it concerns.
+ */
 export function targetNotes(topics: readonly TopicPlan[]): string[] {
   const note = (
     applies: (topic: TopicPlan) => boolean,

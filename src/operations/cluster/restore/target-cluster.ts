@@ -2,14 +2,18 @@ import type { Cluster } from '../../../client/cluster.ts'
 import { canAlterConfigs, type CreatedTopic } from '../../../client/topic-admin.ts'
 import { type NamedTopic, readTopics } from '../summary/partitions.ts'
 
-/** What all topics of a restore share of the cluster. */
+/** The facts about the cluster that is restored into, which all topics of a restore share. */
 export interface TargetCluster {
   readonly cluster: Cluster
   readonly clusterId: string
   readonly brokerCount: number
+  /** Whether the cluster can change the configs of an existing topic. */
   readonly canAlter: boolean
   readonly topics: ReadonlyMap<string, NamedTopic>
-  /** What a new topic without configs would get, by its numbers of partitions and replicas; undefined if a policy demands configs. */
+  /**
+   * A cache of the configs that a new topic would get by default, keyed by its partition count and
+   * replication factor. A result is undefined if a policy demands configs.
+   */
   readonly defaults: Map<string, Promise<CreatedTopic | undefined>>
 }
 

@@ -44,22 +44,36 @@ const VALIDATE = { validateOnly: true }
 /** The key in {@link TargetCluster.defaults} for which the numbers of partitions and replicas do not matter. */
 const ANY_TOPIC = ''
 
-/** A topic in the cluster, which need not exist yet. */
+/**
+ * The topic in a running cluster that a restore writes to, which need not exist yet. The class
+ * validates and changes its configs, lists its offsets, and builds the errors for a topic that
+ * cannot take the records.
+ */
 export class TargetTopic {
   readonly cluster: Cluster
   readonly name: string
   readonly existed: boolean
   readonly partitionCount: number
   replicationFactor: number | undefined
+  /** Whether the cluster can change the configs of an existing topic. */
   readonly canAlter: boolean
   readonly journal: Journal
-  /** What the journal had before this run. */
+  /**
+   * The entry of the restore journal (operations/cluster/restore/journal.ts) before this run;
+   * undefined if there was none.
+   */
   readonly earlier: JournalEntry | undefined
-  /** Undefined while it does not exist. */
+  /** The topic's id; undefined while the topic does not exist. */
   topicId: string | undefined
-  /** What the cluster described last; before the topic exists, the defaults of the brokers as far as they are known. */
+  /**
+   * The configs as the cluster last described them. Before the topic exists, they are the brokers'
+   * defaults as far as those are known.
+   */
   configs: TopicConfigs = { effective: {}, own: {} }
-  /** If it is false, {@link configs} has only what was asked for. */
+  /**
+   * Whether the cluster describes the configs. If not, {@link configs} has only the values that
+   * were requested.
+   */
   isDescribed = true
   /** The own configs that the topic would have if the cluster clamped and ignored none. */
   asked: ConfigProperties = {}
@@ -67,7 +81,10 @@ export class TargetTopic {
   readonly #options: TargetOptions
   readonly #brokerCount: number
   readonly #defaults: TargetCluster['defaults']
-  /** A validation counts against the cluster's quota of partitions like a creation, so each is made once, and with few partitions. */
+  /**
+   * The cached results of validations, keyed by their configs. A validation counts against the
+   * cluster's quota of partitions like a creation, so each is made once, and with few partitions.
+   */
   readonly #validations = new Map<string, Objection>()
   #validatedPartitions = 1
 
@@ -96,7 +113,8 @@ export class TargetTopic {
           : '',
       )
     }
-    // One replica says nothing about a cluster, because the metadata log of a mirror has one of everything.
+    // A replication factor of 1 is not carried over, because the metadata log of a mirror has one
+    // replica of everything.
     const before = options.mirroredReplicas ?? layout?.replicationFactor ?? 1
     this.replicationFactor =
       existing?.partitions[0]?.replicaNodes.length ??
@@ -104,7 +122,10 @@ export class TargetTopic {
       (before > 1 ? Math.min(before, brokerCount) : undefined)
   }
 
-  /** Changes nothing. Throws InvalidArgumentError for another number of partitions, and BrokerRefusedError if it cannot be created. */
+  /**
+   * Looks the topic up in the cluster, and changes nothing. Throws InvalidArgumentError if it has
+   * another number of partitions than the source, and BrokerRefusedError if it cannot be created.
+   */
   static async find(
     shared: TargetCluster,
     source: SourceTopic,
@@ -126,7 +147,7 @@ export class TargetTopic {
     return topic
   }
 
-  /** It is the very topic that the source is a copy of. */
+  /** Whether this is the very topic that the source is a copy of, with the same topic id. */
   get isOriginal(): boolean {
     const { topicId } = this.#source
     return topicId !== undefined && topicId === this.topicId
@@ -143,7 +164,11 @@ export class TargetTopic {
     )
   }
 
-  /** @param transactionAt the offset of the source's record in that place, if it is of a transaction */
+  /**
+   * Returns the error for a partition whose records differ from the source's from `offset` on.
+   * @param transactionAt the offset of the source's batch at that place, if the batch is
+   * transactional
+   */
   hasOtherRecords(partition: number, offset: bigint, transactionAt?: bigint): InvalidArgumentError {
     const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
     if (transactionAt === undefined) return this.unfit(fact)
@@ -181,7 +206,10 @@ export class TargetTopic {
     })
   }
 
-  /** The error for a `retention.ms` that cannot be turned off, and that the oldest records are beyond. */
+  /**
+   * Returns the error for a retention limit that cannot be turned off, and that would delete the
+   * oldest records at once.
+   */
   cannotKeep(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
     const message = `no record was sent, because ${name}=${limit} would delete the oldest records of ${this.name} at once`
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
@@ -189,7 +217,10 @@ export class TargetTopic {
     })
   }
 
-  /** Configs that have the brokers' defaults of these names, as far as the cluster tells them. */
+  /**
+   * Returns configs in which the named ones have the brokers' defaults, as far as the cluster
+   * reveals them.
+   */
   async defaultsOf(names: readonly string[]): Promise<ConfigProperties> {
     const { own, effective } = this.configs
     if (names.every((name) => own[name] === undefined)) return effective
@@ -205,6 +236,9 @@ export class TargetTopic {
     return (await this.#defaults.get(ANY_TOPIC))?.effective ?? {}
   }
 
+  /**
+   * Returns as many of the changes from `from` to `to` as the cluster accepts, and changes nothing.
+   */
   accepted(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {
     return acceptedConfigs(from, to, (configs) => this.#objectionTo(configs))
   }
@@ -224,7 +258,7 @@ export class TargetTopic {
     this.#nowHas(configs, await configsIfDescribed(cluster, name))
   }
 
-  /** Changes the configs, and waits until the leaders know that. */
+  /** Changes the topic's own configs to `to`, and waits until the leaders have applied them. */
   async alter(to: ConfigProperties): Promise<void> {
     const { cluster, name, configs, isDescribed } = this
     const changes = configChanges(this.asked, to)
@@ -236,7 +270,10 @@ export class TargetTopic {
     )
   }
 
-  /** The offsets of the source's partitions in the cluster, in their order. It waits for records that are still being replicated. */
+  /**
+   * Lists the offset range in the cluster of each of the source's partitions, in their order. It
+   * waits for records that are still being replicated.
+   */
   ranges(): Promise<LogRange[]> {
     const places = this.#source.partitions.map(({ partition }) => ({ topic: this.name, partition }))
     return this.cluster.retrying(async () => {
@@ -260,7 +297,10 @@ export class TargetTopic {
     this.#validations.clear()
   }
 
-  /** Also checks the numbers of partitions and replicas, once for all topics that have the same. */
+  /**
+   * Learns the default configs by validating the topic's creation. That also checks the numbers of
+   * partitions and replicas, once for all topics that have the same.
+   */
   async #findDefaults({ defaults }: TargetCluster): Promise<void> {
     const key = `${this.partitionCount} ${this.replicationFactor}`
     if (!defaults.has(key)) {

@@ -1,4 +1,8 @@
-/** The configs that may keep records from arriving unchanged: what a restore sets meanwhile, and what follows where it cannot. */
+/**
+ * Lists the topic configs that can reject, change or delete restored records, the values that a
+ * restore gives them while it sends the records, and the consequences if the cluster does not allow
+ * those values.
+ */
 import { MAX_INT32, MAX_INT64 } from '../../../base/bytes/limits.ts'
 import {
   hasPolicy,
@@ -10,20 +14,30 @@ import { SIZE_LIMITS } from '../batch-size.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 import type { TopicNote } from './topic-notes.ts'
 
-/** This lag keeps the cleaner away. Nobody else sets it, so it also tells a run without the journal that a restore was interrupted. */
+/**
+ * The compaction lag that keeps the cleaner away during a restore. Nobody else sets this value, so
+ * it also marks an interrupted restore for a later run that lacks the restore journal.
+ */
 export const MARKER = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
-/** Redpanda counts in nanoseconds, and lowers any longer time to this. */
+/**
+ * The value to which Redpanda, which counts in nanoseconds, lowers any longer time. Such a value
+ * therefore means no limit.
+ */
 export const CLAMPED_MS = 9_223_372_036_854
 const AGE_LIMITS = ['message.timestamp.before.max.ms', 'message.timestamp.difference.max.ms']
 const NO_LIMIT = String(MAX_INT64)
 const CLOCK_SKEW_MS = 600_000
 
-/** A config, its value during the restore, and whether another value is in the way. */
+/**
+ * A config's name, its value during the restore, and a test of whether a given value would obstruct
+ * the restore.
+ */
 type Temporary = readonly [name: string, value: string, isInTheWay: (value: string) => boolean]
 
 export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
   const isLimit = (ms: string): boolean => Number(ms) < CLAMPED_MS
-  // It is rounded so that a source which has grown a little gives the same value in the next run.
+  // The size limit is rounded up, so that a source which has grown a little gives the same value in
+  // the next run.
   const batchBytes = String(
     Math.min(2 ** Math.max(20, Math.ceil(Math.log2(needs.batchBytes))), MAX_INT32),
   )
@@ -35,7 +49,7 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
       NO_LIMIT,
       (ms) => needs.aheadMs + CLOCK_SKEW_MS > Number(ms),
     ],
-    // Kafka takes no minimum above it.
+    // The maximum lag is lifted too, because Kafka accepts no `min.compaction.lag.ms` above it.
     ['max.compaction.lag.ms', NO_LIMIT, (ms) => ms !== NO_LIMIT],
     ['compression.type', 'producer', (type) => recompresses(type, needs)],
     ...SIZE_LIMITS.map((name): Temporary => [
@@ -54,7 +68,10 @@ export function mayCompact(values: ConfigProperties): boolean {
   return hasPolicy(values, 'compact') && Number(values[MARKER.name] ?? 0) < CLAMPED_MS
 }
 
-/** The config with which the records cannot arrive as they are, and what it would do to them. */
+/**
+ * Returns a config that would reject or change the records, with a description of that effect.
+ * Returns undefined if there is none.
+ */
 export function obstacleIn(
   values: ConfigProperties,
   needs: TopicNeeds,
@@ -73,10 +90,11 @@ export function obstacleIn(
   return undefined
 }
 
-/** The names of the known limits of retention that the records are beyond. */
+/** Returns the names of the known retention limits that the records exceed. */
 export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): string[] {
   const type = values['compression.type'] ?? 'producer'
-  // Nothing tells how large the records are once the broker has compressed them.
+  // The size limit is not checked if the broker recompresses the records, because their final size
+  // is unknown.
   const bytes = type !== 'uncompressed' && recompresses(type, needs) ? 0 : needs.partitionBytes
   return (hasPolicy(values, 'delete') ? RETENTION : []).filter((name) => {
     const limit = Number(values[name])
@@ -84,7 +102,10 @@ export function exceededRetention(values: ConfigProperties, needs: TopicNeeds): 
   })
 }
 
-/** What may happen to the records if they are sent under these configs, by the name of the config. */
+/**
+ * Returns the warnings about sending the records under these configs, keyed by the name of the
+ * config.
+ */
 export function risksIn(
   values: ConfigProperties,
   needs: TopicNeeds,

@@ -4,12 +4,19 @@ import { sizeOfRecord, sizeOfRecordBody } from '../../../records/record.ts'
 import { compressedLimit } from '../../append/batch-growth.ts'
 import type { SourceBatch } from '../../copy/source-batch.ts'
 
-/** What a topic has to accept in order to take the records of the source unchanged. */
+/**
+ * The extremes of the records that a restore sends to a topic, which decide the configs that the
+ * topic needs in order to accept them unchanged.
+ */
 export class TopicNeeds {
+  /** The size of the largest batch that must be accepted. */
   batchBytes = 0
   /** The bytes of the records in the largest partition. */
   partitionBytes = 0
-  /** How far the timestamps of the batches lie in the past, and in the future. */
+  /**
+   * The most that a batch's largest timestamp lies in the past. `aheadMs` is the most that one lies
+   * in the future.
+   */
   ageMs = -Infinity
   aheadMs = -Infinity
   hasNullKeys = false
@@ -20,7 +27,7 @@ export class TopicNeeds {
     this.#nowMs = nowMs
   }
 
-  /** Reads every record, and so throws what a damaged one throws. */
+  /** Adds a batch. It decodes every record, and so throws for a damaged one. */
   add({ batch, count, whole, records }: SourceBatch): void {
     const { compressionType, maxTimestamp } = batch
     this.codecs.add(compressionType)

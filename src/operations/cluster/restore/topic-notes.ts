@@ -1,13 +1,16 @@
 import { namesText } from '../../../internal-topics/placement/notes.ts'
 
-/** A sentence that may concern many topics. */
+/** A warning of a restore that may apply to many topics. `text` gets the list of their names. */
 export interface TopicNote {
   readonly text: (topics: string) => string
-  /** It follows "because". Only that of the first topic is shown, since the cluster's words name the topic. */
+  /**
+   * The reason, which is printed after "because". Only that of the first topic is shown, since the
+   * cluster's message names the topic.
+   */
   readonly reason?: string | undefined
 }
 
-/** One sentence for all topics that have the same note. */
+/** Merges the notes of topics into one sentence for all topics that have the same note. */
 export function joinedNotes(
   topics: readonly (readonly [name: string, notes: readonly TopicNote[]])[],
 ): string[] {

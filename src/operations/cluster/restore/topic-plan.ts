@@ -1,3 +1,8 @@
+/**
+ * Plans the restore of one topic into a running cluster. The nth record of a source partition
+ * belongs at the target's log start offset plus n, so comparing the two shows how far an earlier
+ * run got.
+ */
 import type { ConfigProperties } from '../../../storage/index.ts'
 import type { PartitionPath } from '../../../sources/locate/resolve-path.ts'
 import type { RecordSource } from '../../../sources/read/record-source.ts'
@@ -16,7 +21,7 @@ export interface PartitionPlan extends RestoredPartition {
   readonly log: SourceLog
   /** How many records of the cluster were found to be those of the source. Compaction may have removed the others. */
   readonly equal: number
-  /** The cluster has records beyond the offsets of the source's. */
+  /** Whether the cluster has records after those of the source. */
   readonly hasLaterRecords: boolean
 }
 
@@ -24,11 +29,17 @@ export interface TopicPlan {
   readonly source: SourceTopic
   readonly target: TargetTopic
   readonly partitions: readonly PartitionPlan[]
+  /**
+   * The extremes of the records, such as their age and batch size, which the configs must allow.
+   */
   readonly needs: TopicNeeds
   /** The configs of `--config`. */
   readonly given: ConfigProperties
   readonly configs: ConfigPlan
-  /** See {@link countExpiring}. */
+  /**
+   * The most restored records that `limits` would delete now; null if that is unknown. See
+   * {@link countExpiring}.
+   */
   readonly expiringRecords: number | null
   /** The limits of retention that the topic would have without the restore, as far as they are known. */
   readonly limits: RestoredTopic['retention']
@@ -38,9 +49,12 @@ export interface TopicPlanOptions {
   readonly skipDamaged: boolean
   readonly untilTimestamp: bigint | undefined
   readonly config: ConfigProperties
-  /** The offsets at which groups stand in a partition. */
+  /** Returns the offsets that groups have committed in a partition of the source. */
   readonly positionsIn: (partition: number) => readonly bigint[]
-  /** The other replicas from which an earlier restore may have taken a partition, by its directory. */
+  /**
+   * The other replicas from which an earlier restore may have taken a partition, keyed by the
+   * chosen replica's directory.
+   */
   readonly fuller: ReadonlyMap<string, readonly PartitionPath[]>
   readonly onRead: OnRead
   readonly onNote: OnPlanNote
@@ -50,14 +64,17 @@ type ComparedPlan = PartitionPlan & Comparison
 
 const EMPTY = { logStartOffset: 0n, logEndOffset: 0n }
 
+/** Whether the cluster still lacks records of this partition. */
 export function isIncomplete({ records, recordsBefore }: RestoredPartition): boolean {
   return recordsBefore < records
 }
 
 /**
- * Reads a topic of the source, and finds how much of it the cluster has. Its records begin at the log start offset there.
+ * Reads a topic of the source, finds how many of its records the cluster already has, and plans its
+ * configs.
  *
- * Throws InvalidArgumentError if the cluster has other records in their place, and BrokerRefusedError for configs that it refuses.
+ * Throws InvalidArgumentError if the cluster has other records in their place, and
+ * BrokerRefusedError for configs that it refuses.
  */
 export async function planTopic(
   source: SourceTopic,
@@ -111,7 +128,8 @@ export async function planTopic(
     hasBegun: partitions.some(({ recordsBefore }) => recordsBefore > 0),
   })
   const logs = partitions.map(({ log }) => log)
-  // The brokers' default is advised only in place of a source that is known to have had it.
+  // The brokers' default retention is advised only if the source's configs are known, and so it is
+  // known to have used the default.
   const advice = Object.entries(retentionAdvice(configs)).filter(
     ([, value]) => value !== null || source.configState === 'known',
   )

@@ -16,18 +16,21 @@ import {
 } from '../../summary/broker-configs.ts'
 import { DESCRIBE_ACLS } from './exchanges.ts'
 
-/** Matches every code in a filter of ACLs. */
+/** The code that matches every value in a filter of DescribeAcls. */
 const ANY = 1
-/** Kafka: common/requests/DescribeConfigsResponse.ConfigSource */
+/** The sources of a config's value. Kafka: common/requests/DescribeConfigsResponse.ConfigSource */
 const DYNAMIC_BROKER_CONFIG = 2
 const DYNAMIC_DEFAULT_BROKER_CONFIG = 3
 
-/** Throws BrokerRefusedError if the user may not see the ACLs, or the cluster has no authorizer. */
+/**
+ * Reads all ACLs of a running cluster. Throws BrokerRefusedError if the user may not see them, or
+ * the cluster has no authorizer.
+ */
 export function aclsOfCluster(cluster: Cluster): Promise<AclSummary[]> {
   return cluster.retrying(() => readAcls(cluster))
 }
 
-/** One attempt of {@link aclsOfCluster}, by default for all types of resources. */
+/** Like {@link aclsOfCluster} but without retries, and optionally for only one type of resource. */
 export async function readAcls(cluster: Cluster, type?: Resource): Promise<AclSummary[]> {
   const { errorCode, resources } = await cluster.sendToAny(DESCRIBE_ACLS, {
     resourceTypeFilter: type === undefined ? ANY : RESOURCES[type],
@@ -47,7 +50,10 @@ export async function readAcls(cluster: Cluster, type?: Resource): Promise<AclSu
   )
 }
 
-/** The dynamic defaults, and the dynamic configs of some brokers. Throws BrokerRefusedError. */
+/**
+ * Reads the cluster's dynamic default configs, and the dynamic configs of the given brokers. Throws
+ * BrokerRefusedError.
+ */
 export async function configsOfCluster(
   cluster: Cluster,
   brokers: readonly number[],
@@ -58,7 +64,10 @@ export async function configsOfCluster(
   return all.flat().sort(byBrokerAndName)
 }
 
-/** Only a broker itself describes its configs. Without an id, any broker describes the defaults. */
+/**
+ * Reads the dynamic configs of a broker, which only that broker describes. If `id` is undefined,
+ * reads the dynamic defaults from any broker.
+ */
 async function configsOf(cluster: Cluster, id: number | undefined): Promise<BrokerConfigSummary[]> {
   const resource = String(id ?? '')
   const request = {

@@ -8,8 +8,8 @@ import { assignmentsOf, FOLLOWER_WAIT_MS, LogDirSizes } from './log-dirs.ts'
 import { readTopics } from './partitions.ts'
 
 /**
- * What each broker of a running cluster holds. A broker or a log directory that the sums lack is an
- * error.
+ * Summarizes the replicas and bytes that each broker of a running cluster holds. Each broker or log
+ * directory that is missing from the sums is reported as an error.
  */
 export function brokersOfCluster(
   connection: ClusterOptions,

@@ -8,7 +8,7 @@ import { resolveSettings } from '../../../client/resolve-settings.ts'
 
 /**
  * Reads the metadata log of a running cluster up to its last committed record.
- * @param options.bootstrap names controllers
+ * @param options.bootstrap the addresses of controllers, not of brokers
  */
 export async function metadataOfControllers(options: ClusterOptions): Promise<ClusterMetadata> {
   const controllers = options.bootstrap.split(',').map(parseHostPort)

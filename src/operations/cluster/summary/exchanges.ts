@@ -20,7 +20,10 @@ import { STREAMS_GROUP_DESCRIBE_REQUEST } from '../../../protocol/messages/strea
 import { STREAMS_GROUP_DESCRIBE_RESPONSE } from '../../../protocol/messages/streams-group-describe-response.ts'
 import { OFFSET_FETCH } from '../../../client/exchanges.ts'
 
-/** The requests that only the summaries of a cluster send. */
+/**
+ * The APIs that only the summaries of a running cluster use. Each is an exchange: a request, its
+ * response, and the versions in which they may be sent (client/exchanges.ts).
+ */
 
 export const CONSUMER_GROUP_DESCRIBE = {
   request: CONSUMER_GROUP_DESCRIBE_REQUEST,
@@ -72,5 +75,5 @@ export const STREAMS_GROUP_DESCRIBE = {
   response: STREAMS_GROUP_DESCRIBE_RESPONSE,
   lastVersion: 1,
 } as const
-/** For one group, which every Kafka since 0.10.2 understands. */
+/** OffsetFetch for a single group, which every Kafka since 0.10.2 understands. */
 export const OFFSET_FETCH_OF_GROUP = { ...OFFSET_FETCH, firstVersion: 2, lastVersion: 7 } as const

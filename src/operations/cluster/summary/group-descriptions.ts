@@ -1,3 +1,7 @@
+/**
+ * Asks the coordinator of a group in a running cluster for the group's members and offsets, in one
+ * form for classic, consumer, share and Streams groups.
+ */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { embeddedMessage, type ReplayedGroup } from '../../../internal-topics/groups/replay.ts'
 import type { GroupMember } from '../../summary/groups.ts'
@@ -35,11 +39,17 @@ export interface Position extends Place {
   readonly offset: bigint
   readonly leaderEpoch: number
   readonly metadata: string
-  /** Only of a share group, whose lag leaves out the records that it has done; null if the broker does not tell it. */
+  /**
+   * The lag of a share group, which leaves out the records that it has completed; null if the
+   * broker does not report it. It is absent for other groups.
+   */
   readonly lag?: bigint | null
 }
 
-/** The one group of a response. Throws BrokerRefusedError if it has an error. */
+/**
+ * Returns the only entry of a response. Throws BrokerRefusedError if it is missing or has an error
+ * code.
+ */
 function only<T extends { readonly errorCode?: number | undefined }>(
   groups: readonly T[],
   groupId: string,
@@ -54,7 +64,7 @@ function only<T extends { readonly errorCode?: number | undefined }>(
 const placesIn = (topic: string, partitions: readonly number[]): Place[] =>
   partitions.map((partition) => ({ topic, partition }))
 
-/** Each type of group has a request of its own. */
+/** Reads the state and members of a group. Each type of group has a request of its own. */
 export async function describeGroup(
   cluster: Cluster,
   { groupId, type, coordinator }: GroupAt,

@@ -28,8 +28,10 @@ const TYPES: readonly GroupAt['type'][] = ['Classic', 'Consumer', 'Share', 'Stre
 export type ClusterGroup = GroupAt & GroupDescription & { readonly positions: readonly Position[] }
 
 /**
- * The groups of a cluster that the user may see, with their lag against the leaders' high watermarks.
- * @param options.only the ids of the groups that are wanted; all are described if one of them does not exist, so that the caller can name them
+ * Summarizes the groups of a running cluster that the user may see, with their lag against the
+ * leaders' high watermarks.
+ * @param options.only the ids of the wanted groups. If one of them does not exist, all groups are
+ * returned, so that the caller can name the existing ones.
  */
 export function groupsOfCluster(
   connection: ClusterOptions,
@@ -54,9 +56,12 @@ export function groupsOfCluster(
 }
 
 export interface ClusterGroups {
-  /** In the order of their ids. */
+  /** The groups that were read, in the order of their ids. */
   readonly groups: readonly ClusterGroup[]
-  /** By their ids, why groups could not be read. A named group that is in neither field does not exist. */
+  /**
+   * The error of each group that could not be read, keyed by its id. A requested group that is in
+   * neither field does not exist.
+   */
   readonly unknown: ReadonlyMap<string, KafkatsError>
 }
 
@@ -92,7 +97,11 @@ function typed({ groupType, ...group }: ListedGroup): GroupAt {
   return { ...group, type }
 }
 
-/** ACLs may hide a group from the listing, and its coordinator may be offline or changing. Only the coordinator knows that it does not exist. */
+/**
+ * Asks the coordinator about a group that no broker has listed, and returns undefined if it has no
+ * offsets. ACLs may hide a group from the listing, and its coordinator may be offline or changing,
+ * so only the coordinator knows that it does not exist.
+ */
 function findUnlisted(cluster: Cluster, groupId: string): Promise<ClusterGroup | undefined> {
   return cluster.retrying(async () => {
     const coordinator = await findCoordinator(cluster, groupId)
@@ -150,7 +159,11 @@ function summaryOf(
   }
 }
 
-/** @param end undefined for a partition that the cluster does not have */
+/**
+ * Returns a group's offset in one partition, with its lag.
+ * @param end the partition's offsets, or the error of listing them; undefined for a partition that
+ * the cluster does not have
+ */
 function offsetOf(
   { lag: ofShare, ...position }: Position,
   end: ListedOffsets | KafkatsError | undefined,
@@ -165,7 +178,7 @@ function offsetOf(
   else if (at !== undefined && offset < at(LOG_START).offset) problem = 'deleted-records'
   return {
     ...position,
-    // No response has the time of a commit.
+    // The time of the commit is unknown, because no response has it.
     commitTimestamp: -1n,
     logEndOffset,
     lastStableOffset: at?.(LAST_STABLE).offset ?? null,

@@ -18,26 +18,30 @@ import type {
 import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
 import type { NamedTopic, readTopics } from './partitions.ts'
 
-/** A list of topics needs no follower, so it does not wait for one as long as for a leader. */
+/**
+ * How long a list of topics waits for the sizes from a follower. The list is useful without them,
+ * so the wait is shorter than for a leader.
+ */
 export const FOLLOWER_WAIT_MS = 3000
 
 /** Redpanda lists its bucket under this prefix as a further log directory, with the same partitions. */
 const BUCKET_PREFIX = 'remote://'
 
 export interface DescribedBroker extends SizedBroker {
-  /** What it has in a bucket, which is not among its log directories. */
+  /** The broker's replicas in a bucket, which does not count among its log directories. */
   readonly remote: readonly SizedReplica[]
 }
 
 /**
- * Asks each broker at most once. A failure is not repeated, and becomes an obstacle in the result.
+ * Sends DescribeLogDirs to each broker at most once. A failure is not retried, and becomes an
+ * `Obstacle` in the result, which is the reason why sizes are missing.
  */
 export class LogDirSizes {
-  /** Waits for the broker until the request times out. */
+  /** Returns the sizes of one broker, and waits for it until the request times out. */
   readonly of: (id: number) => Promise<DescribedBroker>
   readonly #running: ReadonlySet<number>
 
-  /** @param metadata has all topics, and leaves out the brokers that are down */
+  /** @param metadata the cluster's metadata with all topics. Its brokers are those that are up. */
   constructor(
     cluster: Cluster,
     metadata: Awaited<ReturnType<typeof readTopics>>,
@@ -52,7 +56,9 @@ export class LogDirSizes {
     )
   }
 
-  /** Asks brokers together, and does without those that have not responded after `waitMs`. */
+  /**
+   * Asks several brokers in parallel, and gives up on those that have not responded after `waitMs`.
+   */
   async ofAll(ids: Iterable<number>, waitMs: number): Promise<readonly SizedBroker[]> {
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
@@ -92,7 +98,8 @@ async function describe(
     response = await cluster.send(id, DESCRIBE_LOG_DIRS, { topics: null })
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error
-    // The message names one address, and a service without the API lacks it at all of them.
+    // The error's message is replaced, because it names one address, and a service without the API
+    // lacks it at all of them.
     const isUnsupported = error.kafkaError === 'UNSUPPORTED_VERSION'
     const reason = isUnsupported ? 'no known version of DescribeLogDirs is served' : error.message
     return without(id, { reason, cause: error })
@@ -120,8 +127,9 @@ function isBucket({ logDir }: DescribeLogDirsResult): boolean {
 }
 
 /**
- * What a response without an error lacks if it is a refusal. Before version 3, Kafka refuses with an
- * empty list. Redpanda lists its directories without topics, and only then does it list an empty bucket.
+ * Detects a refusal in a response that has no error code, and returns the kind of entry that the
+ * response lacks. Before version 3, Kafka refuses with an empty list. Redpanda refuses by listing
+ * its directories without topics, and only then does it list an empty bucket.
  *
  * Redpanda: kafka/server/handlers/describe_log_dirs.cc
  */

@@ -22,12 +22,15 @@ import { readTopics } from './partitions.ts'
 import { clusterError, refusal } from '../../../client/refusal.ts'
 import { aclsOfCluster, configsOfCluster } from './acls-and-configs.ts'
 
+/** The endpoint type of brokers in a DescribeCluster request. */
 const BROKERS = 1
 const PARTITIONS_PER_RESPONSE = 2000
 
 /**
- * Sends a request to any broker. Undefined if the cluster is too old for it, and with a note if it refuses it.
- * @param what the things that the response would name
+ * Sends a request to any broker. Returns undefined if the cluster is too old for it, or refuses it.
+ * A refusal also gives the user a note.
+ * @param what the things that the response would list, for that note
+ * @param codeOf returns the error code of a response that has none at its top level
  */
 type Send = <Q, A extends object>(
   what: string,
@@ -58,8 +61,9 @@ function senderTo(cluster: Cluster, { onNote }: ClusterOptions): Send {
 }
 
 /**
- * The nodes and partitions of a cluster as its brokers tell them to a client. What only the metadata log has is null. Controllers and
- * reassignments need the right to DESCRIBE the cluster.
+ * Summarizes the nodes and partitions of a running cluster as its brokers report them to a client.
+ * Fields that only the metadata log has are null. Controllers and reassignments need the right to
+ * DESCRIBE the cluster.
  */
 export function metadataOfCluster(
   connection: ClusterOptions,
@@ -176,7 +180,10 @@ async function quorumOf(
   }
 }
 
-/** Only DescribeTopicPartitions has them, in pages. */
+/**
+ * Reads the eligible leader replicas of all partitions, keyed by names such as `orders-0`. Only
+ * DescribeTopicPartitions returns them, in pages.
+ */
 async function eligibleReplicas(
   send: Send,
 ): Promise<Map<string, DescribeTopicPartitionsResponsePartition>> {

@@ -17,8 +17,9 @@ import { nameOf } from '../../../client/place.ts'
 import { placesOf, readTopics } from './partitions.ts'
 
 /**
- * The offsets of a cluster's partitions, or why a partition has none, by their names and in order.
- * @param timestamp a time to look up, as for a log
+ * Lists the offsets of the chosen partitions of a running cluster. Returns each partition's name
+ * with its offsets or its error, in order.
+ * @param timestamp a time whose offset is looked up too, as for a stored log
  */
 export function offsetsOfCluster(
   connection: ClusterOptions,
@@ -31,7 +32,8 @@ export function offsetsOfCluster(
         ? (await readTopics(cluster)).topics.flatMap(placesOf)
         : await partitionsOfTopic(cluster, topic, { partition })
     const time = timestamp === undefined ? undefined : { timestamp }
-    // In this order the offsets keep their order among each other while a log grows.
+    // The offsets are listed from the lowest to the highest, so that they stay ordered while a log
+    // grows.
     const targets = [LOG_START, LOCAL_LOG_START, LAST_STABLE, HIGH_WATERMARK, LOG_END]
     const listed = await listOffsets(
       cluster,

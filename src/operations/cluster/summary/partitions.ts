@@ -9,7 +9,10 @@ import type { Place } from '../../../client/place.ts'
 
 export type NamedTopic = MetadataResponseTopic & { readonly name: string }
 
-/** The brokers, and the topics that the user may see in the order of their names, each with its partitions in order. */
+/**
+ * Reads the brokers of a running cluster, and the topics that the user may see. Topics are sorted
+ * by name, and their partitions by number.
+ */
 export async function readTopics(
   cluster: Cluster,
 ): Promise<Omit<MetadataResponse, 'topics'> & { readonly topics: readonly NamedTopic[] }> {

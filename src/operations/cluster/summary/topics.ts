@@ -37,9 +37,15 @@ import { nameOf } from '../../../client/place.ts'
 import { type NamedTopic, placesOf, readTopics } from './partitions.ts'
 import { clusterError, unlessRefused } from '../../../client/refusal.ts'
 
-/** A broker does not know how many records it has, so they are fetched to be counted. All topics together may cost so much. */
+/**
+ * The most bytes that are fetched to count records, for all topics together. A broker does not know
+ * how many records it has.
+ */
 const MAX_COUNTED_BYTES = 64 * 1024 * 1024
-/** Some services close the connection in place of refusing a request, which no retry changes. */
+/**
+ * How long the request for configs is retried. It is short, because some services close the
+ * connection instead of refusing a request, which no retry changes.
+ */
 const CONFIGS_RETRY_MS = 3000
 const OLDEST: OffsetTarget = { timestamp: 0n, isOptional: true }
 
@@ -55,8 +61,9 @@ type Count = Pick<
 >
 
 /**
- * A row for each topic of a cluster that the user may see, with the figures of the partitions' leaders.
- * The records of small topics are counted, and those of the others estimated from their offsets.
+ * Returns a row for each topic of a running cluster that the user may see, with the figures of the
+ * partitions' leaders. The records of small topics are counted, and those of the others estimated
+ * from their offsets.
  */
 export function topicsOfCluster(
   connection: ClusterOptions,
@@ -89,7 +96,7 @@ export function topicsOfCluster(
     leaderIds.delete(-1)
     const leading = await Promise.all(Array.from(leaderIds, (id) => logDirs.of(id)))
     const sizes = sizesOf(shown, leading, replicasOn)
-    // Counting may fetch what is in a bucket too.
+    // The bytes in a bucket count against the limit too, because counting may fetch them.
     const counted = smallest(
       sizesOf(shown, leading, (each) => [...replicasOn(each), ...each.remote]),
     )
@@ -137,7 +144,10 @@ export function topicsOfCluster(
 
 const NOT_COUNTED: Count = { records: null, firstTimestamp: null, lastTimestamp: null }
 
-/** The list is of use without the configs, so a cluster that does not tell them gets only a note. */
+/**
+ * Reads the configs of topics. The list is useful without them, so a cluster that does not describe
+ * them causes only a note.
+ */
 async function settingsIfTold(
   cluster: Cluster,
   topics: readonly string[],
@@ -161,7 +171,10 @@ function localStartOf(at: ListedOffsets): bigint {
   return local > start ? local : start
 }
 
-/** The bytes of each topic at the leaders of its partitions. A topic is missing if a leader does not tell, as without the right to DESCRIBE the cluster. */
+/**
+ * Returns the bytes of each topic at the leaders of its partitions. A topic is left out if a leader
+ * does not report its size, as without the right to DESCRIBE the cluster.
+ */
 function sizesOf(
   topics: readonly NamedTopic[],
   leaders: readonly DescribedBroker[],
@@ -216,7 +229,7 @@ function estimate(known: readonly Known[]): Count {
   const span = new TimeSpan()
   for (const { at } of known) for (const target of [OLDEST, NEWEST]) span.add(at(target).timestamp)
   const records = sum(known.map(({ at }) => at(HIGH_WATERMARK).offset - localStartOf(at)))
-  // A Kafka before 3.0 does not tell the newest time.
+  // A Kafka before 3.0 does not report the largest timestamp.
   const hasLast = known.some(({ at }) => at(NEWEST).timestamp >= 0n)
   return {
     records,
