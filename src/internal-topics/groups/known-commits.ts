@@ -24,12 +24,14 @@ const FIRST_VERSION_WITH_EPOCH = 3
 /** A compacted log may have a million keys that each come once. */
 const MAX_KEYS = 50_000
 
-interface KnownCommit {
+export interface KnownCommit {
   readonly type: 'OffsetCommit'
   readonly key: OffsetKey
   readonly value: Mutable<OffsetCommitValue>
   readonly bytes: Uint8Array
   readonly timestampPosition: number
+  /** The offset of the record that `value` comes from, while the replay has not applied it. */
+  deferredOffset: bigint | undefined
 }
 
 /**
@@ -40,7 +42,7 @@ export class KnownCommits {
   #keys = new ByteStrings()
   #commits: (KnownCommit | undefined)[] = []
 
-  /** The record at a cursor, if it repeats a known commit. It is valid until the next call. */
+  /** The record at a cursor, if it repeats a known commit. Its value changes when that key is found again. */
   find(
     source: Buffer,
     { keyStart, keyLength, valueStart, valueLength }: RecordCursor,
@@ -76,6 +78,7 @@ export class KnownCommits {
       // A small Buffer would keep the whole pool that it is cut from.
       bytes: new Uint8Array(bytes),
       timestampPosition: reader.index,
+      deferredOffset: undefined,
     }
   }
 }

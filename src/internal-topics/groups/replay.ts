@@ -12,7 +12,7 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { RecordCursor } from '../../records/record.ts'
 import { KafkatsError } from '../../base/errors.ts'
 import { naturalOrder } from '../../base/text/natural-order.ts'
-import { KnownCommits } from './known-commits.ts'
+import { type KnownCommit, KnownCommits } from './known-commits.ts'
 import { type CommittedOffset, OffsetStore } from './offset-store.ts'
 
 export type GroupType = 'Classic' | 'Consumer' | 'Share' | 'Streams'
@@ -79,7 +79,13 @@ const STABLE_MEMBER = 0
  * Kafka: coordinator/group/GroupMetadataManager.java and OffsetMetadataManager.java, `replay`
  */
 export class GroupReplay {
-  readonly offsets = new OffsetStore()
+  readonly #offsets = new OffsetStore()
+  /**
+   * The plain commits since the last use of {@link offsets}, each key once. A later commit of a key
+   * replaces the earlier one, so only the last is applied. Their order among tombstones and
+   * transactions matters, and those go through that getter, which applies them first.
+   */
+  readonly #deferred: KnownCommit[] = []
   readonly #classic = new Map<string, GroupMetadataValue>()
   readonly #modern = new Map<string, ModernGroup>()
   /** Groups that a record of offsets names. */
@@ -88,6 +94,20 @@ export class GroupReplay {
   readonly #cursor = new RecordCursor(NO_BYTES, 0, {})
   /** Records that cannot be read, which are passed over as a coordinator does. */
   unreadable = 0
+
+  /** The offsets after all batches so far. Ask again after {@link add}. */
+  get offsets(): OffsetStore {
+    this.#applyDeferred()
+    return this.#offsets
+  }
+
+  #applyDeferred(): void {
+    if (this.#deferred.length === 0) return
+    for (const known of this.#deferred.splice(0)) {
+      this.#replay(known, known.deferredOffset ?? 0n, undefined)
+      known.deferredOffset = undefined
+    }
+  }
 
   /** @param coordinatorPartition of `__consumer_offsets`, where a marker ends a transaction */
   add(coordinatorPartition: number, batch: Batch): void {
@@ -99,10 +119,18 @@ export class GroupReplay {
       const cursor = this.#cursor
       const source = batch.moveCursor(cursor)
       const { baseOffset } = batch
+      // A transactional commit that is found would overwrite the value of a deferred one.
+      if (transaction !== undefined) this.#applyDeferred()
       while (cursor.next()) {
-        const record = this.#known.find(source, cursor) ?? this.#read(cursor.key(), cursor.value())
+        const known = this.#known.find(source, cursor)
         const offset =
           cursor.offsetDelta === 0 ? baseOffset : baseOffset + BigInt(cursor.offsetDelta)
+        if (known !== undefined && transaction === undefined) {
+          if (known.deferredOffset === undefined) this.#deferred.push(known)
+          known.deferredOffset = offset
+          continue
+        }
+        const record = known ?? this.#read(cursor.key(), cursor.value())
         if (record !== undefined) this.#replay(record, offset, transaction)
       }
     } else {
@@ -124,6 +152,7 @@ export class GroupReplay {
 
   /** In the order of their names. */
   groups(): readonly ReplayedGroup[] {
+    this.#applyDeferred()
     const ids = new Set([...this.#classic.keys(), ...this.#modern.keys()])
     // A group that only committed offsets has no record of its own.
     for (const id of this.#named) if (this.offsets.ofGroup(id).size > 0) ids.add(id)
