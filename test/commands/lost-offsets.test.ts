@@ -2,6 +2,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { produce } from '../support/mirrored.ts'
 import { shellQuoted } from '../../src/base/text/shell-quoted.ts'
 import { Log } from '../../src/index.ts'
 import { recover } from '../../src/operations/index.ts'
@@ -189,6 +190,24 @@ describe.each([
     await expectStatus(0, 'verify ROOT', dir)
   })
 })
+
+it.each(['copy ROOT COPY', 'topics ROOT', 'read ROOT --count', 'offsets ROOT'])(
+  '%s prints one error for many lost partitions',
+  async (line) => {
+    const root = join(temporaryFolder(), 'data')
+    const broker = await startBroker({ dir: root, topics: { orders: { partitions: 13 } } })
+    for (let n = 0; n < 13; n++) produce(broker, 'orders', 1, n)
+    await broker.close()
+    for (let n = 1; n < 13; n++) rmSync(join(root, `orders-${n}`), { recursive: true })
+    const output = await expectStatus(
+      3,
+      line.replace('COPY', shellQuoted(temporaryFolder())),
+      join(root, 'orders-0'),
+    )
+    expect(output.match(/Error:/g)).toHaveLength(1)
+    expect(output).toContain('the whole logs of 12 partitions are lost')
+  },
+)
 
 describe('a log directory of ZooKeeper without any partition', () => {
   function emptied(release: string): string {

@@ -492,7 +492,7 @@ export class Source implements TopicChoice {
     this.#noteOnce([...folderGuessNotes(chosen), ...ofArchives])
   }
 
-  /** An omission for each partition whose whole log is gone. */
+  /** The omissions for the partitions whose whole log is gone. Many share one. */
   lostLogs(isWanted = this.chooses): readonly Omission[] {
     return lostLogErrors(this, isWanted).map((error) => omissionOf(error, 'lost'))
   }

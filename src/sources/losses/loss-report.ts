@@ -1,6 +1,8 @@
 import { highest } from '../../base/collections/highest.ts'
-import type { KafkatsError } from '../../base/errors.ts'
+import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
+import { advice, kafkats } from '../../base/text/advice.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
 import {
   type Absence,
   absenceNote,
@@ -20,6 +22,9 @@ import {
 } from '../locate/resolve-path.ts'
 import { onListing } from '../locate/live-partition.ts'
 import { omissionOf, type Omissions, readOrOmit } from '../omission.ts'
+
+/** More lost logs than this share one error, because an error for each would hide all other messages. */
+const MAX_LOST_LOG_ERRORS = 8
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
@@ -59,9 +64,21 @@ export interface LostLog {
   readonly isOutOfSync?: boolean
 }
 
-/** An error for each of {@link lostLogs}. */
+/** An error for each of {@link lostLogs}, or one for all if they are many. A gzipped log has another remedy, and keeps its own. */
 export function lostLogErrors(source: Named, isWanted: PartitionFilter): KafkatsError[] {
-  return lostLogs(source, isWanted).map(({ path, absence }) => lossError(path, absence))
+  const all = lostLogs(source, isWanted)
+  const errorOf = ({ path, absence }: LostLog): KafkatsError => lossError(path, absence)
+  const gone = all.filter(({ absence }) => absence.gzipped === undefined)
+  if (gone.length <= MAX_LOST_LOG_ERRORS) return all.map(errorOf)
+  const names = namesText(gone.map(({ path }) => path.shown))
+  const summary = new CorruptBatchError(
+    `the whole logs of ${gone.length} partitions are lost: ${names}`,
+    {
+      kafkaError: undefined,
+      ...advice`${kafkats('verify')} lists them all, and names the repair`,
+    },
+  )
+  return [summary, ...all.filter(({ absence }) => absence.gzipped !== undefined).map(errorOf)]
 }
 
 /** The wanted partitions whose whole log is lost, as far as the replica that is read instead lacks their offsets. */
