@@ -55,6 +55,26 @@ async function readers(line: string, change: string): Promise<[group: boolean, o
   return [isOpen(copy, GROUP), isOpen(copy, OTHERS)]
 }
 
+describe('a copy of several partitions', () => {
+  const SECOND = 'cp -a data/orders-0 data/orders-1'
+
+  it('closes only those whose source is closed', async () => {
+    const top = changed(`${SECOND} && chmod 700 data/orders-1`)
+    await runIn(top, 'copy @data @to')
+    const areOpen = ['orders-0', 'orders-1'].map((name) => isOpen(join(top, 'to', name), OTHERS))
+    expect(areOpen).toEqual([true, false])
+  })
+
+  it.runIf(process.getuid?.() === 0)('by root belongs to the owner of its directory', async () => {
+    const top = changed(`${SECOND} && mkdir to && chown 1234 to`)
+    await runIn(top, 'copy @data @to')
+    const names = readdirSync(join(top, 'to'), { recursive: true, encoding: 'utf8' })
+    expect(new Set(names.map((name) => statSync(join(top, 'to', name)).uid))).toEqual(
+      new Set([1234]),
+    )
+  })
+})
+
 describe.each([
   'copy @data/orders-0 @to',
   'copy @data/orders-0 @empty-0',

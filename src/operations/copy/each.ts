@@ -35,6 +35,8 @@ export interface CopyPlace {
   readonly shown: string
   /** What to write it with. */
   readonly fs: FileSystem
+  /** The lock of the whole copy keeps other writers out of the directory. */
+  readonly isLocked?: boolean
 }
 
 /** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
@@ -50,10 +52,11 @@ export async function copyEach<
   const dirs = copyFolders(sources, destination.path)
   const inputs = new Inputs(sources.map(({ folder }) => folder?.dir))
   const { fs = diskFileSystem, flag } = destination
-  const created = newCopies(fs, dirs, inputs, flag)
+  // Copies of single partitions may run side by side into one directory.
+  const created = newCopies(fs, dirs, inputs, { flag, locksAll: dirs.length > 1 })
   const placeOf = (shown: string, from: NonNullable<RecordSource['folder']>): CopyPlace => {
     const [dir = ''] = created.begin([shown], [from])
-    return { dir, shown, fs: created.fileSystemOf([dir]) }
+    return { dir, shown, fs: created.fileSystemOf([dir]), isLocked: created.locksAll }
   }
   const held = new HeldTopics(
     sources.flatMap(({ folder, segment }) => (folder ? { partition: folder, segment } : [])),

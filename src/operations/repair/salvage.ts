@@ -118,7 +118,7 @@ export function salvagePartition(
   const isPartition = parsePartitionFolder(basename(resolve(folder))) !== undefined
   const salvaged = isPartition ? folder : join(folder, salvagedName(target))
   refuseStrangerInDataRoot(fs, folder, '--salvage')
-  const created = newCopies(fs, [salvaged], new Inputs([target.dir]), '--salvage')
+  const created = newCopies(fs, [salvaged], new Inputs([target.dir]), { flag: '--salvage' })
   requireEmpty(fs, folder)
   if (options.dryRun) return { ...salvageInto(undefined, target, salvaged, options), dryRun: true }
   return closeAfter(created, () => {

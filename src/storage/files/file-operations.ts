@@ -75,7 +75,7 @@ export async function replaceFileAside(
 /** Writes all bytes of the file at `path` into an open one, which may be of another file system. */
 export function copyInto(fs: FileSystem, path: string, target: OpenFile, position: number): void {
   closeAfter(fs.open(path, 'read'), (source) => {
-    const buffer = Buffer.allocUnsafe(COPY_BYTES)
+    const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, source.size() + 1))
     for (let at = 0; ;) {
       const read = source.read(buffer, 0, buffer.length, at)
       if (read === 0) return

@@ -22,6 +22,9 @@ const REPLACING = /\.(?:cleaned|swap|tmp)$/
 const SET_GROUP_ID = 0o2000
 const FILES_OF_A_LOG_DIRECTORY = ['recovery-point-offset-checkpoint', 'meta.properties']
 
+/** The directories for which {@link skipInheritance} has found nothing to inherit. */
+const withoutInheritance = new Set<string>()
+
 export interface Permissions {
   readonly uid: number
   readonly gid: number
@@ -34,11 +37,27 @@ export interface Permissions {
  * partition or log directory. Elsewhere it is {@link leaveToFolderOwner}.
  */
 export function inheritPermissions(path: string, kind: 'file' | 'directory'): void {
+  if (withoutInheritance.has(dirname(kind === 'file' ? dirname(path) : path))) return
   ifAllowed(() => {
     const wanted = kind === 'file' ? ofFile(path) : ofDirectory(path)
     if (wanted === undefined) leaveToFolderOwner(path)
     else apply(path, wanted)
   })
+}
+
+/**
+ * Spares the partitions that are staged in a `kafkats-unfinished` the search of {@link inheritPermissions}, which takes a dozen system
+ * calls for each file. It does so only if that directory is this user's own, and is neither in a log directory nor beside
+ * segments, because the search can then find only files that were created in the same way. The caller has locked the
+ * directory, and links no files into it.
+ * @returns the function that ends this
+ */
+export function skipInheritance(holder: string): () => void {
+  ifAllowed(() => {
+    const isOwn = fs.statSync(holder).uid === process.getuid?.()
+    if (isOwn && fileIn(dirname(holder), holder) === undefined) withoutInheritance.add(holder)
+  })
+  return () => withoutInheritance.delete(holder)
 }
 
 /** Gives what root has just created to the owner and group of the directory that it is in. Does nothing for other users. */
@@ -129,14 +148,18 @@ export class Readers {
     })
   }
 
+  /** Closes a file or directory by its path, as {@link limit} does. */
+  limitPath(path: string, keepsGroup = false): void {
+    if (this.#groups.size > 0) ifAllowed(() => withFile(path, (fd) => this.limit(fd, keepsGroup)))
+  }
+
   /** Closes a directory and the files in it, as {@link limit} does. */
   limitDirectory(dir: string, keepsGroup = false): void {
     if (this.#groups.size === 0) return
     ifAllowed(() => {
-      const close = (path: string): void => withFile(path, (fd) => this.limit(fd, keepsGroup))
-      close(dir)
+      this.limitPath(dir, keepsGroup)
       for (const entry of fs.readdirSync(dir, { withFileTypes: true }))
-        if (entry.isFile()) close(join(dir, entry.name))
+        if (entry.isFile()) this.limitPath(join(dir, entry.name), keepsGroup)
     })
   }
 

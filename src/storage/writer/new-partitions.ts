@@ -17,7 +17,7 @@ import {
   TMP_SUFFIX,
   UNFINISHED_NAME,
 } from '../files/names.ts'
-import { type Origin, Readers } from '../files/permissions.ts'
+import { type Origin, Readers, skipInheritance } from '../files/permissions.ts'
 import { removeTree, tryRemoveTree } from '../files/remove-tree.ts'
 import { hasLiveWriter } from '../locks/data-root-guard.ts'
 import { isDataRoot } from '../locks/data-root.ts'
@@ -29,7 +29,13 @@ import {
   unfinishedIn,
   type UnfinishedWork,
 } from '../opening/unfinished.ts'
-import { isEntryName, lowerCheckpoints, notTakenBack, removeIfEmpty } from './cut-back.ts'
+import {
+  isEntryName,
+  lowerCheckpoints,
+  notTakenBack,
+  refuseLiveWriter,
+  removeIfEmpty,
+} from './cut-back.ts'
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
 export function requireEmpty(fs: FileSystem, dir: string): void {
@@ -57,6 +63,12 @@ function isBesideData(name: string): boolean {
 export interface NewPartitionsOptions {
   /** The directories are in a log directory, and replace partitions in which the caller has found no record. */
   readonly isAdoption?: boolean
+  /**
+   * The caller writes the partitions one after the other, so the lock of an open log would not
+   * protect the others. {@link NewPartitions.begin} then locks `kafkats-unfinished` until the end,
+   * as it does for an adoption.
+   */
+  readonly locksAll?: boolean
   /** Is called with each directory that will be created, and may refuse it. */
   readonly checkPlace?: (dir: string) => void
   /** Is called with each path that will be removed, and with the hint for a refusal. */
@@ -83,19 +95,25 @@ export class NewPartitions {
   /** The sizes that the list allows each segment, by the name of its partition and its own. */
   readonly #sizes = new Map<string, Record<string, number[]>>()
   readonly #isAdoption: boolean
-  /** An adoption has no log open while it copies, so it locks its `kafkats-unfinished` instead. */
-  #lock: PartitionLock | undefined
+  readonly #options: NewPartitionsOptions
+  /** Whether one lock covers all staged directories, so that their logs need none. */
+  readonly locksAll: boolean
+  /** Until all locks are held, what is staged may be another command's. */
+  #isLocked = false
+  /** What {@link close} calls to give up the locks. */
+  readonly #releases: (() => void)[] = []
   #isFinishing = false
 
   /** Changes nothing yet. Throws InvalidArgumentError for a directory that is not empty, or is named twice. */
   constructor(fs: FileSystem, dirs: readonly string[], options: NewPartitionsOptions = {}) {
     this.#fs = fs
     this.#isAdoption = options.isAdoption === true
+    this.#options = options
+    this.locksAll = this.#isAdoption || options.locksAll === true
     this.#syncs = new DeferredSyncs(fs)
-    this.#findUnfinished(dirs, options)
+    this.#requireFree(dirs)
     for (const dir of dirs) {
       const path = resolve(dir)
-      if (!this.#named.has(path) && !this.#isAdoption) requireEmpty(fs, dir)
       options.checkPlace?.(dir)
       if (this.#staged.has(path)) {
         throw new InvalidArgumentError(`two partitions would be copied to ${dir}`, {
@@ -115,6 +133,7 @@ export class NewPartitions {
       if (hasLiveWriter(fs, staged, undefined)) {
         throw new PartitionLockedError(`another command is writing ${dir}`, { file: staged })
       }
+      if (!this.locksAll && !this.#created.has(holder)) refuseLiveWriter(fs, holder)
       this.#staged.set(path, staged)
       this.#created.add(holder)
       for (let up = dirname(holder); !fs.exists(up); up = dirname(up)) this.#created.add(up)
@@ -135,8 +154,17 @@ export class NewPartitions {
     created.close()
   }
 
+  /** Throws InvalidArgumentError unless each directory is absent, empty, or of an unfinished copy that can be replaced. */
+  #requireFree(dirs: readonly string[]): void {
+    this.#named.clear()
+    this.#lists.clear()
+    this.#findUnfinished(dirs)
+    if (this.#isAdoption) return
+    for (const dir of dirs) if (!this.#named.has(resolve(dir))) requireEmpty(this.#fs, dir)
+  }
+
   /** Throws InvalidArgumentError if an unfinished copy is in the way that cannot be replaced as a whole. */
-  #findUnfinished(dirs: readonly string[], options: NewPartitionsOptions): void {
+  #findUnfinished(dirs: readonly string[]): void {
     const fs = this.#fs
     const paths = dirs.map((dir) => resolve(dir))
     const names = new Set(paths.map((path) => basename(path)))
@@ -157,7 +185,7 @@ export class NewPartitions {
       const copy = copies.find((each) => isListedIn(each, path))
       if (copy === undefined || !isFolder(fs, path)) continue
       if (!isAsListed(fs, copy, path)) throw notTakenBack(fs, copy, `${path} has changed since`)
-      options.checkRemoval?.(path, 'name another destination')
+      this.#options.checkRemoval?.(path, 'name another destination')
       this.#named.add(path)
     }
   }
@@ -203,25 +231,35 @@ export class NewPartitions {
    * @param keepsGroup see {@link isOfBrokerGroup}
    */
   begin(dirs: readonly string[], sources: readonly Origin[], keepsGroup = false): string[] {
+    if (this.locksAll && !this.#isLocked) this.#lockHolders()
     this.#removeUnfinished()
-    if (this.#isAdoption) this.#lockHolder()
     const staged = dirs.map((dir) => this.#makeEmpty(dir))
     const holders = [...new Set(staged.map((dir) => dirname(dir)))]
     const readers = new Readers(sources, holders[0] ?? '')
     const limit = (dir: string): void => readers.limitDirectory(dir, keepsGroup)
-    for (const holder of holders) limit(holder)
+    for (const holder of holders) readers.limitPath(holder, keepsGroup)
     for (const dir of staged) this.#limits.set(dir, limit)
     return staged
   }
 
-  /** Also removes what other adoptions have staged, because Kafka does not start until the directory is gone. */
-  #lockHolder(): void {
-    if (this.#lock !== undefined) return
+  /** Locks each `kafkats-unfinished`. There is only one, unless partition directories exist already. */
+  #lockHolders(): void {
     const fs = this.#fs
-    const [staged = ''] = this.#staged.values()
-    const holder = dirname(staged)
-    makeDurableDirectory(fs, holder)
-    this.#lock = PartitionLock.acquire(fs, holder)
+    for (const holder of new Set(this.#staged.values().map((dir) => dirname(dir)))) {
+      makeDurableDirectory(fs, holder)
+      const lock = PartitionLock.acquire(fs, holder)
+      this.#releases.push(() => lock.release())
+      if (this.#isAdoption) this.#removeStagedIn(holder)
+      else this.#releases.push(skipInheritance(holder))
+    }
+    // The command that had the lock before may have finished since the constructor looked.
+    this.#requireFree([...this.#staged.keys()])
+    this.#isLocked = true
+  }
+
+  /** Removes what other adoptions have staged, because Kafka does not start until the directory is gone. */
+  #removeStagedIn(holder: string): void {
+    const fs = this.#fs
     for (const name of fs.list(holder))
       if (parsePartitionFolder(name) !== undefined || name.endsWith(TMP_SUFFIX))
         removeTree(fs, join(holder, name))
@@ -230,9 +268,11 @@ export class NewPartitions {
   #makeEmpty(dir: string): string {
     const staged = this.#staged.get(resolve(dir))
     assert(staged !== undefined, `${dir} was not named`)
-    refuseOtherCase(staged)
-    removeTree(this.#fs, staged)
-    makeDurableDirectory(this.#fs, dirname(dirname(staged)))
+    if (this.#fs.exists(staged)) {
+      refuseOtherCase(staged)
+      removeTree(this.#fs, staged)
+    }
+    if (!this.locksAll) makeDurableDirectory(this.#fs, dirname(dirname(staged)))
     this.#fs.makeDirectory(staged)
     return staged
   }
@@ -250,8 +290,12 @@ export class NewPartitions {
   /** One of them is not created after all. */
   drop(dir: string): void {
     const staged = this.#staged.get(resolve(dir))
-    if (staged !== undefined) tryRemoveTree(this.#fs, staged)
+    if (staged !== undefined) this.#removeStaged(staged)
     this.#staged.delete(resolve(dir))
+  }
+
+  #removeStaged(staged: string): void {
+    if (!this.locksAll || this.#isLocked) tryRemoveTree(this.#fs, staged)
   }
 
   /** Lets a segment have another size too, because the caller is going to change it after {@link place}. */
@@ -318,14 +362,13 @@ export class NewPartitions {
   close(): void {
     const fs = this.#fs
     this.#syncs.close()
-    if (!this.#isAdoption || this.#lock !== undefined)
-      for (const staged of this.#staged.values()) tryRemoveTree(fs, staged)
+    for (const staged of this.#staged.values()) this.#removeStaged(staged)
     // Another command may have begun to use a directory, and a copy that stays keeps its list.
     if (this.#isFinishing) tryChange(() => this.#undoPlacing())
     this.#isFinishing = false
     this.#forgetLists()
-    tryChange(() => this.#lock?.release())
-    this.#lock = undefined
+    for (const release of this.#releases.splice(0)) tryChange(release)
+    this.#isLocked = false
     tryChange(() => {
       for (const dir of this.#created) removeIfEmpty(fs, dir)
     })

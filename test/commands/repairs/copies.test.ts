@@ -1,5 +1,5 @@
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
 import Copy from '../../../src/commands/copy.ts'
@@ -9,7 +9,14 @@ import Read from '../../../src/commands/read.ts'
 import Recover from '../../../src/commands/recover.ts'
 import Redact from '../../../src/commands/redact.ts'
 import Verify from '../../../src/commands/verify.ts'
-import { diskFileSystem, storageIoError } from '../../../src/storage/index.ts'
+import {
+  diskFileSystem,
+  logFileName,
+  NewPartitions,
+  storageIoError,
+} from '../../../src/storage/index.ts'
+import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
+import { OWN_LISTS } from '../../../src/storage/opening/unfinished.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { copyFixture, FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -72,6 +79,69 @@ describe.each([
     expect((await runCommand(Verify, [killed])).output).toContain('only an unfinished copy')
     await succeeds(command, ...SOURCES, ...flag, killed)
     expect(readdirSync(killed)).toEqual(readdirSync(folder))
+  })
+})
+
+describe('beside another copy', () => {
+  const NAMES = ['keyed-0', 'keyed-1', 'keyed-2']
+  const placesIn = (folder: string, names = NAMES) => names.map((name) => join(folder, name))
+  /** Begins a copy as another command would, and gives each partition a segment. */
+  function begun(dirs: readonly string[]): NewPartitions {
+    const other = new NewPartitions(diskFileSystem, dirs, { locksAll: dirs.length > 1 })
+    atEndOfTest(() => other.close())
+    for (const dir of other.begin(dirs, [])) writeFileSync(join(dir, logFileName(0n)), 'theirs')
+    return other
+  }
+
+  it.each([
+    ['the same partitions', Copy, SOURCES],
+    ['one of them', Copy, SOURCES.slice(1, 2)],
+    ['a topic of that name', Copy, [...SOURCES, '--topic=keyed']],
+    ['redacted partitions', Redact, [...SOURCES, '--output']],
+  ] as const)('a copy of %s is refused and removes nothing', async (_, command, argv) => {
+    const folder = temporaryFolder()
+    const other = begun(placesIn(folder))
+    const run = await runCommand(command, [...argv, folder])
+    expect(run.exitStatus).toBe(1)
+    expect(run.stderr).toContain('writing')
+    other.finish()
+    for (const dir of placesIn(folder)) expect(readdirSync(dir)).toEqual([logFileName(0n)])
+  })
+
+  it('a copy holds its lock between its partitions, and takes none for each', async () => {
+    const folder = temporaryFolder()
+    const acquire = vi.spyOn(PartitionLock, 'acquire')
+    atEndOfTest(() => acquire.mockRestore())
+    duringCopy(() => expect(() => begun(placesIn(folder, ['keyed-0']))).toThrow('is writing'))
+    await succeeds(Copy, ...SOURCES, folder)
+    expect(acquire).toHaveBeenCalledOnce()
+    expect(readdirSync(folder)).toEqual(NAMES)
+  })
+
+  it('a copy keeps what the other has finished before it got the lock', () => {
+    const dirs = placesIn(temporaryFolder())
+    const other = begun(dirs)
+    other.place()
+    // The list of the other copy counts as unfinished only outside the thread that wrote it.
+    OWN_LISTS.clear()
+    const late = new NewPartitions(diskFileSystem, dirs, { locksAll: true })
+    other.finish()
+    other.close()
+    expect(() => late.begin(dirs, [])).toThrow('is not empty')
+    late.close()
+    for (const dir of dirs) expect(readdirSync(dir)).toEqual([logFileName(0n)])
+  })
+
+  it('copies of single partitions share a directory', async () => {
+    const folder = temporaryFolder()
+    const other = begun(placesIn(folder, ['keyed-0']))
+    const acquire = vi.spyOn(PartitionLock, 'acquire')
+    atEndOfTest(() => acquire.mockRestore())
+    await succeeds(Copy, ...SOURCES.slice(1, 2), folder)
+    expect(acquire.mock.calls.map(([, dir]) => basename(dir))).toEqual(['keyed-1'])
+    other.finish()
+    other.close()
+    expect(readdirSync(folder)).toEqual(['keyed-0', 'keyed-1'])
   })
 })
 

@@ -185,12 +185,7 @@ describe('copy of a dozen partitions', () => {
         removeTree(disk, dir)
       }
       if (!isTaken(n, 8)) continue
-      await copy(
-        rebooted(
-          disk,
-          DIRS.map((dir) => join('/copy/kafkats-unfinished', basename(dir))),
-        ),
-      )
+      await copy(rebooted(disk, ['/copy/kafkats-unfinished']))
       expect(lasting(disk), when).toEqual(filesAfter)
     }
     expect(namedCount).toBeGreaterThan(0)
