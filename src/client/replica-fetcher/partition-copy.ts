@@ -25,8 +25,8 @@ export interface CopyOptions {
   readonly topicId: string
   readonly log: Log
   /**
-   * Whether an append stops before a batch that would have to wait for a sync. See
-   * `Log.appendEachAsFollower`.
+   * Whether an append stops after a batch that begins a new segment or leader epoch, each of which
+   * may wait for the disk. See `Log.appendEachAsFollower`.
    */
   readonly endsAtSync?: boolean
   /**

@@ -17,22 +17,23 @@ export interface BatchReaderOptions extends Pick<
   'skipDamaged' | 'signal' | 'onNote' | 'onOmission' | 'yieldToEventLoop'
 > {
   readonly selection: SourceSelection
-  /** Where the range of the source begins. */
+  /** The start of the range that is copied. */
   readonly startAt: SourceSelection['startAt']
   readonly maxRecords: number
-  /** Is called with the size of each batch that was read. */
+  /** A callback that receives the size of each batch that was read. */
   readonly onRead: (bytes: number) => void
 }
 
-/** Records with consecutive offsets. */
+/** A run of records with consecutive offsets. */
 interface Run {
   offset: bigint
   count: number
 }
 
 /**
- * Reads the selected batches of one partition for a copy whose records keep their partitions. It also follows them to their
- * acknowledgement, so that a copy that ends early can be continued.
+ * Reads the selected batches of one partition for a `copy` to a running cluster in which the
+ * records keep their partitions. It also tracks which records are acknowledged, so that a copy that
+ * ends early can say where to continue.
  */
 export class BatchReader implements BatchSource {
   readonly source: RecordSource
@@ -40,10 +41,10 @@ export class BatchReader implements BatchSource {
   /** The records that were read and are not acknowledged, in order. */
   readonly #runs: Run[] = []
   #acknowledged = 0
-  /** How many more records may be read. */
+  /** The number of records that may still be read. */
   #room: number
   #pass: SourcePass | undefined
-  /** No selected record below this offset is left to read. Null after the last one. */
+  /** The offset below which no selected record is left to read; null after the last record. */
   #nextOffset: bigint | null = 0n
 
   constructor(source: RecordSource, options: BatchReaderOptions) {
@@ -52,13 +53,15 @@ export class BatchReader implements BatchSource {
     this.#room = options.maxRecords
   }
 
+  /** How far the partition has been acknowledged. */
   get sent(): SentPartition {
     const nextOffset = this.#runs[0]?.offset ?? this.#nextOffset
     return { partition: this.source.name, nextOffset, records: this.#acknowledged }
   }
 
   /**
-   * Finds the offset at which a range begins, because the copy may end before this partition's turn.
+   * Finds the offset at which the range begins, so that {@link sent} is right even if the copy ends
+   * before this partition's turn.
    * @throws OffsetOutOfRangeError for a start outside the log
    */
   async findStart(): Promise<void> {
@@ -77,11 +80,15 @@ export class BatchReader implements BatchSource {
     }
   }
 
-  /** Leaves out the batches that have no selected record. Throws as {@link consume}. */
+  /**
+   * Passes the next batches to `take`, without those that have no selected record. Resolves to
+   * false at the end. Throws as {@link consume}.
+   */
   async read(take: TakeBatch): Promise<boolean> {
     const { skipDamaged, onRead } = this.#options
     const hasMore = await this.#consume(this.#options, (selected) => {
-      // Malformed records behind a valid checksum can be skipped only if they are found before the leader refuses them.
+      // The records are decoded here, because malformed ones behind a valid checksum can be skipped
+      // only if they are found before the leader refuses them.
       if (skipDamaged) countOf(selected.records())
       if (this.#room === 0) return false
       const found = firstOf(sourceBatchOf(selected), this.#room)
@@ -125,7 +132,10 @@ export class BatchReader implements BatchSource {
     this.#nextOffset = offset + BigInt(count)
   }
 
-  /** Returns whether `take` has stopped the pass before its end. */
+  /**
+   * Continues reading the partition, and returns whether `take` has stopped the read before its
+   * end.
+   */
   async #consume(options: BatchReaderOptions, take: ConsumeOptions['take']): Promise<boolean> {
     this.#pass ??= await openSelected(this.source, options.selection)
     const end = await consume(this.#pass, this.source, { ...options, take })

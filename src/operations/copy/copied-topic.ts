@@ -6,7 +6,10 @@ import { parsePartitionFolder } from '../../storage/index.ts'
 import type { CopiedTopic } from '../append/partition-chooser.ts'
 import type { CopySource } from './chosen-records.ts'
 
-/** What the chooser of partitions has to know about the source of a copy. */
+/**
+ * Returns the facts about the source of a copy that are needed to choose the partitions of its
+ * records. The topic is undefined unless all sources are partitions of one topic.
+ */
 export function copiedTopicOf({
   sources,
   isDestination,
@@ -18,7 +21,10 @@ export function copiedTopicOf({
   return { topic, partitions: partitionCountOf(topic, sources), isDestination, keepsPartitions }
 }
 
-/** The metadata log knows all partitions of a topic. Without one, those beside the sources count too. */
+/**
+ * Returns the partition count of a topic. The metadata log knows all partitions. In case there is
+ * none, the directories beside the sources count too.
+ */
 function partitionCountOf(topic: string, sources: readonly RecordSource[]): number {
   const folder = sources[0]?.folder
   // A user may be allowed to read a partition, and not to list its log directory.

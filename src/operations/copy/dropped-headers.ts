@@ -2,17 +2,20 @@ import assert from 'node:assert/strict'
 import { decodeVarint } from '../../base/bytes/varint.ts'
 import { NamePattern } from '../../base/text/name-pattern.ts'
 
-/** A topic has few names of headers, unless its producers put data into them. */
+/**
+ * The size limit of the cache of decisions by header name. A topic has few names, unless its
+ * producers put data into them.
+ */
 const MAX_KNOWN_NAMES = 4096
 
-/** The headers that a copy leaves out. */
+/** The record headers that a copy leaves out (`--drop-header`). */
 export class DroppedHeaders {
   readonly #names: ReadonlySet<string>
   readonly #patterns: readonly NamePattern[]
   readonly #known = new Map<string, boolean>()
 
   /**
-   * @param texts names, or expressions for whole names
+   * @param texts header names, or regular expressions that match whole names
    * @throws InvalidArgumentError for an invalid expression
    */
   constructor(texts: readonly string[]) {
@@ -21,8 +24,10 @@ export class DroppedHeaders {
   }
 
   /**
-   * Removes them in place from headers in the layout of a record, and returns how many remain, and their size.
-   * @throws InvalidArgumentError for a header that would stay only because a wildcard of a shell is no expression
+   * Removes the dropped headers in place from a record's encoded headers, and returns the count and
+   * byte length of the rest.
+   * @throws InvalidArgumentError for a header that would stay only because the user wrote a shell
+   * wildcard, which means something else in a regular expression
    */
   removeFrom(bytes: Buffer, start: number, length: number): { count: number; length: number } {
     const end = start + length

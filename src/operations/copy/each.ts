@@ -1,3 +1,7 @@
+/**
+ * Creates the destination directories of the `copy` and `redact` commands. New partitions are
+ * staged: they are written in a temporary place, and get their names only when all are complete.
+ */
 import assert from 'node:assert/strict'
 import { basename, dirname, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -29,17 +33,23 @@ import { HeldTopics, type NeededFiles } from '../../sources/locate/held-topics.t
 import { type ListedPartition, waitOnListing } from '../../sources/locate/live-partition.ts'
 import { refuse } from '../../sources/omission.ts'
 
-/** Where a copy is written, and the name that it gets. */
+/**
+ * The destination of one partition's copy: `dir` is the staged directory that is written, and
+ * `displayPath` is its final path as the user gave it.
+ */
 export interface CopyPlace {
   readonly dir: string
   readonly shown: string
-  /** What to write it with. */
+  /** The file system with which to write the copy. */
   readonly fs: FileSystem
   /** The lock of the whole copy keeps other writers out of the directory. */
   readonly isLocked?: boolean
 }
 
-/** Makes a new partition of each source. After a failure or a signal none of them is left, so the same command can run again. */
+/**
+ * Creates a new partition directory for each source, and calls `copy` to fill it. After a failure
+ * or a signal none of them is left, so the same command can run again.
+ */
 export async function copyEach<
   S extends PartitionName & Pick<RecordSource, 'folder' | 'segment'>,
   T,
@@ -69,7 +79,8 @@ export async function copyEach<
       assert(folder !== undefined, `${source.name} is no directory`)
       try {
         const needed: NeededFiles = ({ fs }) => fs.filesOf({ from: segment, to: segment })
-        // A copy that continued after a truncation would mix two logs, so it begins again.
+        // If the source is truncated meanwhile, its copy begins again, because to continue would
+        // mix two logs.
         copies.push(
           await waitOnListing(held.begin(folder, needed), (listed) =>
             copy(source, listed, placeOf(shown, folder)),
@@ -95,10 +106,13 @@ export async function copyEach<
 }
 
 /**
- * Fills a topic like {@link copyEach}, if it is new and not in a log directory. Otherwise it is an append in place.
- * Throws InvalidArgumentError if the topic is among the sources, unless the user has named the topic that is read.
- * @param append writes the topic into the directory that it is given. It gets a file system if that directory is staged, and
- *   otherwise what to call with each partition that it creates.
+ * Copies records into a topic on disk. If the topic is new and not in a broker's log directory, it
+ * is staged as in {@link copyEach}. Otherwise the records are appended in place.
+ *
+ * Throws InvalidArgumentError if the topic is among the sources, unless the user has named the
+ * topic that is read.
+ * @param append writes the topic into the directory that it is given. It gets a file system if that
+ * directory is staged, and otherwise a callback for each partition that it creates.
  */
 export async function copyToTopic(
   from: {
@@ -111,7 +125,7 @@ export async function copyToTopic(
     readonly root: string
     readonly topic: string
     readonly partitions: number | undefined
-    /** A new topic gets so many unless the user has given a number. */
+    /** The partition count of a new topic, unless the user has given one. */
     readonly defaultPartitions: number
     readonly isDryRun: boolean
   },
@@ -152,7 +166,8 @@ export async function copyToTopic(
   return closeAfter(newCopies(fs, dirs, inputs), async (created) => {
     const staged = created.begin(dirs, origins)
     const writing = created.fileSystemOf(staged)
-    // An append creates the log of a partition that gets no record only if its directory is missing.
+    // The empty staged directories are removed, because an append creates the log of a partition
+    // that gets no record only if its directory is missing.
     for (const dir of staged) fs.removeDirectory(dir)
     const outcome = await append(dirname(staged[0] ?? ''), { fs: writing })
     if (outcome.failure !== undefined) return { ...outcome, totals: [] }
@@ -161,7 +176,7 @@ export async function copyToTopic(
   })
 }
 
-/** Whether a topic of a directory is the one that is read. */
+/** Whether the destination topic in a directory is the very topic that is read. */
 export function isOwnTopic(
   sources: readonly RecordSource[],
   { root, topic }: { readonly root: string; readonly topic: string },
@@ -178,7 +193,9 @@ function pathsOf({ folder }: RecordSource): string[] {
 }
 
 /**
- * The directory of each copy: the destination itself for one log if it has that log's name or a partition's, else a directory in it.
+ * Returns the directory of each copy. A single log is copied to the destination itself if that has
+ * the log's name or is named like a partition. Otherwise each copy is a directory inside the
+ * destination.
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
@@ -197,7 +214,11 @@ function copyFolders(sources: readonly PartitionName[], destination: string): st
   )
 }
 
-/** What is copied into a topic if the user names no source topic. Records of one topic may become another, but not those of several. */
+/**
+ * Narrows a source to the topic that is copied into `newTopic`, if the user names no source topic.
+ * A source with a single topic is copied under the new name. From a source with several, the topic
+ * named `newTopic` is taken.
+ */
 export function sourceForTopic(named: Source, newTopic: string): Source {
   const [only, ...others] = new Set(
     named
@@ -208,7 +229,8 @@ export function sourceForTopic(named: Source, newTopic: string): Source {
   // A log directory that has only its metadata log has no topic to rename.
   const isRenamed = others.length === 0 && !(only === METADATA_TOPIC && named.isList)
   const topic = isRenamed ? only : newTopic
-  // Renamed files have no topic in common, so nothing is chosen among the files of one log.
+  // Files that the user has named are taken as one log without a choice of topic, because renamed
+  // files have no topic in common.
   const isOneLog = isRenamed && named.named.every(({ kind }) => kind === 'file')
   return isOneLog ? named : named.with({ topic })
 }

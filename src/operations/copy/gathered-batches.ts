@@ -3,12 +3,16 @@ import type { Log } from '../../storage/index.ts'
 
 const GATHERED_BYTES = 256 * 1024
 
-/** The buffer of the last copy, because a command may copy thousands of small partitions. */
+/**
+ * The buffer of the previous instance. It is reused, because a command may copy thousands of small
+ * partitions.
+ */
 let spare: Buffer | undefined
 
 /**
- * Appends batches as a follower does, but with one write for many, because the write is most of an
- * append's cost. The owner calls {@link write} before anything else uses the log, and {@link close}.
+ * Buffers batches, and appends them to a log as a follower does, but with one write for many,
+ * because the write is most of an append's cost. The caller must call {@link write} before anything
+ * else uses the log, and {@link close} at the end.
  */
 export class GatheredBatches {
   readonly #log: Log
@@ -20,7 +24,7 @@ export class GatheredBatches {
     spare = undefined
   }
 
-  /** The refusal of a batch may come from a later call. */
+  /** Buffers a batch. If the log rejects it, the error may be thrown by a later call. */
   add(batch: Buffer): void {
     if (this.#length + batch.length > GATHERED_BYTES) this.write()
     if (batch.length > GATHERED_BYTES) this.#log.appendAsFollower(Buffer.from(batch))

@@ -3,11 +3,13 @@ import { zeroedBuffer } from '../../base/platform/allocation.ts'
 
 const BLOCK_BYTES = 64
 const DIGEST_BYTES = 32
+/** The size up to which an input is hashed in the reused buffers. */
 const SHORT_BYTES = 4096
 
 /**
- * HMAC-SHA-256 of many inputs under one secret, as a string with a character for each byte. For short inputs it is RFC 2104's two
- * hashes in buffers that are used again, because Node's `createHmac` takes three times as long to set up as they take to compute.
+ * Returns a function that computes HMAC-SHA-256 under one secret, as a string with a character for
+ * each byte. For short inputs it computes the two hashes of RFC 2104 itself, in reused buffers,
+ * because Node's `createHmac` takes three times as long to set up as they take to compute.
  */
 export function hmacSha256(secret: string): (bytes: Buffer) => string {
   const given = Buffer.from(secret)

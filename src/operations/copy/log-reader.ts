@@ -13,17 +13,27 @@ import { RecordQueue } from './record-queue.ts'
 export interface LogReaderOptions extends Omit<ConsumeOptions, 'take' | 'takeWindow' | 'follow'> {
   readonly selection: SourceSelection
   readonly maxRecords: number
-  /** Reading pauses after the batch with which the queue reaches this size. */
+  /** The queue size at which reading pauses, after the batch that reaches it. */
   readonly queueBytes: number
-  /** It reads many batches at once, and keeps the buffers for that while reading pauses. */
+  /**
+   * Whether the reader decodes many batches at once, as a window of records, and keeps the buffers
+   * for that while reading pauses.
+   */
   readonly usesWindows: boolean
-  /** The pass is closed while reading pauses. Only one that reads nothing but files opens them again. */
+  /**
+   * Whether the log's files are closed while reading pauses. Only a read of nothing but files can
+   * open them again and continue.
+   */
   readonly closesFiles: boolean
   /** Called with the size of the batches that were read. */
   readonly onRead: (bytes: number) => void
 }
 
-/** Reads the selected records of one log into a queue, a part at a time, as they are stored. Close it. */
+/**
+ * Reads the selected records of one log into a queue, a part at a time, for the merge of a `copy`.
+ * The records keep their stored bytes, even if a filter has decoded them. The caller must close the
+ * reader.
+ */
 export class LogReader {
   readonly queue: RecordQueue
   /** The partition, or the file of it, that the records in the queue come from. */
@@ -62,12 +72,15 @@ export class LogReader {
     }
   }
 
-  /** All selected records have come into the queue. */
+  /** Whether all selected records have been read into the queue. */
   get isAtEnd(): boolean {
     return this.#index === this.#parts.length || this.queue.room === 0
   }
 
-  /** Replaces the contents of the queue. It stays empty at the end of the log. */
+  /**
+   * Replaces the contents of the queue with the next records. The queue stays empty at the end of
+   * the log.
+   */
   async refill(): Promise<void> {
     const { selection, queueBytes, usesWindows, closesFiles, signal } = this.#options
     this.queue.clear()
@@ -91,7 +104,10 @@ export class LogReader {
   }
 }
 
-/** A decoder has replaced the bytes of the records that it gives. */
+/**
+ * Returns the selected records with their stored bytes. If a decoder has replaced their bytes, they
+ * are read from the batch again.
+ */
 function asStored(
   selected: readonly LogRecord[],
   batch: Batch,

@@ -8,7 +8,7 @@ import { decodeVarint } from '../../base/bytes/varint.ts'
 import type { RecordWindow } from '../../sources/read/record-window.ts'
 import type { DroppedHeaders } from './dropped-headers.ts'
 
-/** The int32 fields of a record. A null has the length -1. */
+/** The indexes of a record's int32 fields in `#fields`. A null key or value has the length -1. */
 const KEY_START = 0
 const KEY_LENGTH = 1
 const VALUE_START = 2
@@ -21,22 +21,36 @@ const ROW_BYTES = FIELD_COUNT * Int32Array.BYTES_PER_ELEMENT + 2 * Float64Array.
 
 /** How the records of a copy differ from those of its source. */
 export interface RecordChanges {
-  /** The records lose their timestamps, and get the time at which they are written. */
+  /**
+   * A clock. If it is given, the records lose their timestamps, and get the time at which they are
+   * written.
+   */
   readonly newTime?: (() => bigint) | undefined
   readonly droppedHeaders?: DroppedHeaders | undefined
 }
 
-/** Copies of the next records of a partition, so that its files can be closed while they wait for their turn. */
+/**
+ * A queue with the next records of one partition, for the merge of a `copy`. It holds copies of the
+ * records, so that the partition's files can be closed while they wait for their turn. Keys, values
+ * and headers lie in one buffer, and their positions in typed arrays, so that a record needs no
+ * object.
+ */
 export class RecordQueue {
-  /** It takes only so many more records, however often it is cleared. */
+  /** The number of records that the queue will still accept, however often it is cleared. */
   room: number
-  /** How many records have left it. */
+  /** The number of records that have left the queue. */
   takenCount = 0
-  /** It is 0, unless the first record of the log has an offset that no window can hold. */
+  /**
+   * The offset to which the stored offsets are relative. It is 0, unless the first record's offset
+   * is too large for a `number`.
+   */
   baseOffset = 0n
   #lastTaken = -1
   #offsets = new Float64Array(0)
-  /** The timestamp of the last record that has left it. The next one often has the same, and needs no new bigint. */
+  /**
+   * The timestamp of the last record that left the queue. The next one often has the same, and then
+   * needs no new bigint.
+   */
   readonly #lastTime = { number: 0, bigint: 0n }
   #source = new Views()
   #length = 0
@@ -55,7 +69,7 @@ export class RecordQueue {
     return this.#head === this.#count
   }
 
-  /** Of all records since {@link clear}. */
+  /** The memory that all records added since {@link clear} take. */
   get sizeInBytes(): number {
     return this.#length + this.#count * ROW_BYTES
   }
@@ -65,18 +79,24 @@ export class RecordQueue {
     return this.#times[this.#head] ?? 0
   }
 
-  /** The offset of the first record above {@link baseOffset}, or if it is empty that after the last one. */
+  /**
+   * The offset of the first record, relative to {@link baseOffset}. If the queue is empty, it is
+   * the offset after the last record that left.
+   */
   get offsetDelta(): number {
     return this.isEmpty ? this.#lastTaken + 1 : (this.#offsets[this.#head] ?? 0)
   }
 
-  /** Rows that {@link moveTo} has added to a table are invalid afterwards. */
+  /** Empties the queue. Rows that {@link moveTo} has added to a table are invalid afterwards. */
   clear(): void {
     this.#length = this.#count = this.#head = 0
     if (this.#largeTimes.size > 0) this.#largeTimes.clear()
   }
 
-  /** Adds the selected records of a window as they are stored, with one copy of its bytes. */
+  /**
+   * Adds the selected records of a window, which holds the records of several batches, with one
+   * copy of its bytes. The records keep their stored bytes, even if the window has decoded them.
+   */
   addWindow(window: RecordWindow): void {
     const decoded = window instanceof DecodedWindow ? window : undefined
     const { table } = decoded?.stored ?? window
@@ -133,7 +153,7 @@ export class RecordQueue {
     this.#times[this.#count++] = time
   }
 
-  /** Makes the first record the next row of a table, without copying its bytes. */
+  /** Removes the first record, and makes it the next row of a table, without copying its bytes. */
   moveTo(table: InputTable, partition: string, { newTime, droppedHeaders }: RecordChanges): void {
     const { count: row } = table
     const source = this.#source
@@ -163,7 +183,7 @@ export class RecordQueue {
     table.endRow(Number.isSafeInteger(time) ? last.bigint : this.#largeTimes.get(head), partition)
   }
 
-  /** Returns where the copy begins. */
+  /** Copies bytes into the buffer, and returns their position there. */
   #put(bytes: Uint8Array): number {
     const start = this.#reserve(bytes.length)
     this.#source.bytes.set(bytes, start)

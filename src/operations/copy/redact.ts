@@ -1,3 +1,7 @@
+/**
+ * The work of the `redact` command. It copies partition directories with their structure and their
+ * damage, but with letters in place of all keys, values and headers (operations/copy/redaction.ts).
+ */
 import { basename, dirname, join } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { zeroedBuffer } from '../../base/platform/allocation.ts'
@@ -28,20 +32,24 @@ import { findUnusedSpace } from '../../sources/losses/preallocated.ts'
 import { reportMissing } from '../../sources/losses/loss-report.ts'
 import { survey } from '../../sources/locate/survey.ts'
 
+/** The size limit of an index, which is read whole. */
 const MAX_SMALL_BYTES = 64 * 1024 * 1024
-/** Names of files with records, also of those that are doomed or not in their place yet. */
+/**
+ * The names of files that hold records: segments and metadata snapshots, also those that are about
+ * to be deleted or are not in place yet.
+ */
 const OF_RECORDS = /\.(?:log|checkpoint)(?:\.(?:deleted|cleaned|swap|tmp|part))?$/
 const PIECE_BYTES = 1024 * 1024
 
-/** A directory that was copied without its contents. */
+/** The result of redacting one partition directory. */
 export interface RedactedPartition {
   readonly partition: string
   readonly copy: string
   readonly batches: number
   readonly bytes: number
-  /** Damaged ranges, which are damaged in the copy too. */
+  /** The number of damaged ranges, which are damaged in the copy too. */
   readonly damaged: number
-  /** Files whose format is unknown: they may hold anything. */
+  /** The files that were not copied, because their format is unknown and they may hold anything. */
   readonly leftOut: readonly string[]
 }
 
@@ -52,7 +60,8 @@ export function redactSource(
 ): Promise<readonly RedactedPartition[]> {
   const { output: path, signal } = options
   const redaction = new Redaction(options.secret)
-  // The user has asked for a copy that shows the losses of its source.
+  // Lost offsets are no error here, because the user has asked for a copy that shows the losses of
+  // its source.
   source.omissions.excuse('lost')
   const logs = source.logs()
   for (const { partition, segment } of logs) if (segment !== undefined) source.noteWhole(partition)
@@ -80,7 +89,10 @@ export function* redactPartition(
   redaction: Redaction,
 ): Generator<number, RedactedPartition, void> {
   const { fs } = source
-  /** By the names of the logs. */
+  /**
+   * The new positions of the batches that moved, keyed by the name of the log file and then by the
+   * old position.
+   */
   const moves = new Map<string, ReadonlyMap<number, number>>()
   const totals = { batches: 0, bytes: 0, damaged: 0 }
   const leftOut: string[] = []
@@ -107,13 +119,16 @@ export function* redactPartition(
   return { partition: source.name, copy: shown, ...totals, leftOut }
 }
 
-/** That of the source, and that of the copy. */
+/** The file systems of the source (`fs`) and of the copy (`disk`). */
 interface FileSystems {
   readonly fs: FileSystem
   readonly disk: FileSystem
 }
 
-/** @returns where each batch that moved is now, by where it was */
+/**
+ * Writes the redacted copy of one log file.
+ * @returns the new position of each batch that moved, keyed by its old position
+ */
 function* redactLog(
   { fs, disk }: FileSystems,
   from: string,
@@ -160,7 +175,10 @@ function* redactLog(
   return moved
 }
 
-/** A batch whose checksum is right, but not its records, is covered like a damaged one. */
+/**
+ * Runs `redact`. If the batch has a valid checksum but malformed records, its bytes are masked like
+ * damaged ones instead.
+ */
 function covered(redact: () => Buffer, bytes: Buffer, redaction: Redaction): Buffer {
   try {
     return redact()
@@ -170,7 +188,10 @@ function covered(redact: () => Buffer, bytes: Buffer, redaction: Redaction): Buf
   }
 }
 
-/** @returns the length of the range */
+/**
+ * Copies a damaged range with its contents masked.
+ * @returns the length of the range
+ */
 function coverRange(
   source: OpenFile,
   target: OpenFile,

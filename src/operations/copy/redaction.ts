@@ -19,8 +19,9 @@ const INT32_BYTES = 4
 const MIN_SECRET_LENGTH = 16
 
 /**
- * Replaces keys, values and headers by letters of the same length. The same bytes become the same letters, so that keys can still be
- * compared; without the secret nobody finds out what they were.
+ * Replaces the keys, values and headers of records by letters of the same length, for the `redact`
+ * command. The letters come from an HMAC, so the same bytes become the same letters and keys can
+ * still be compared, but nobody without the secret can find out what they were.
  */
 export class Redaction {
   readonly #digestOf: (bytes: Buffer) => string
@@ -38,7 +39,7 @@ export class Redaction {
     this.#digestOf = hmacSha256(secret)
   }
 
-  /** Letters in place of bytes, in the buffer itself. */
+  /** Overwrites the bytes with letters, in place. */
   cover(bytes: Buffer): void {
     const { length } = bytes
     if (length === 0) return
@@ -48,7 +49,11 @@ export class Redaction {
     for (let done = first; done < length; done *= 2) bytes.copyWithin(done, 0, done)
   }
 
-  /** The batch with other contents, which the given one loses, too: the size stays unless it is compressed, the checksum is right, and all else is as it was. */
+  /**
+   * Returns the redacted batch, with a valid checksum. Its size stays the same unless it is
+   * compressed, and all other fields are unchanged. The contents of the given batch may be
+   * overwritten too.
+   */
   batch(batch: Batch): Buffer {
     if (batch.isControl) return Buffer.from(batch.buffer)
     if (batch instanceof RecordBatch) return this.#records(batch)
@@ -58,7 +63,8 @@ export class Redaction {
   }
 
   #records(batch: RecordBatch): Buffer {
-    // Covered in place, because a second copy of a large value is too much, and nobody reads the batch after this.
+    // The payload is masked in place, because a second copy of a large value would take too much
+    // memory, and nobody reads the batch after this.
     const payload = batch.payload()
     const cursor = new RecordCursor(payload, batch.count, batch)
     while (cursor.next()) {
@@ -69,7 +75,7 @@ export class Redaction {
     return rewriteBatch(batch, payload)
   }
 
-  /** A message of magic 0 or 1 that is not compressed. */
+  /** Redacts an uncompressed message of magic 0 or 1. */
   #message({ buffer, magic }: Batch): Buffer {
     const bytes = Buffer.from(buffer)
     let at = magic === 0 ? LEGACY_HEADER_V0_BYTES : LEGACY_HEADER_V1_BYTES
@@ -83,7 +89,10 @@ export class Redaction {
     return bytes
   }
 
-  /** Damaged bytes: a header stays if there is one, zeros stay, everything else is covered. The checksum stays wrong. */
+  /**
+   * Returns a copy of damaged bytes in which all are masked, except zeros and the batch header if
+   * there is one. The checksum stays wrong.
+   */
   damaged(bytes: Buffer, hasHeader: boolean): Buffer {
     const covered = Buffer.from(bytes)
     for (let i = hasHeader ? RECORD_BATCH_OVERHEAD : 0; i < covered.length; i++) {

@@ -4,27 +4,36 @@ import type { RecordQueue } from './record-queue.ts'
 
 /** How far a copy has come in one partition of its source. */
 export interface SentPartition {
-  /** `topic-partition`. */
+  /** The partition's name, such as `orders-0`. */
   readonly partition: string
-  /** All selected records below it were acknowledged. Null if there are no others. */
+  /**
+   * The offset below which all selected records were acknowledged; null if no selected record is
+   * left.
+   */
   readonly nextOffset: bigint | null
-  /** How many those are. */
+  /** The number of selected records that were acknowledged below that offset. */
   readonly records: number
 }
 
-/** A reader that knows by itself how far its partition was sent. */
+/** A reader that tracks by itself how far its partition was acknowledged. */
 interface FollowedReader {
   readonly source: PartitionName
   readonly sent: SentPartition
 }
 
-/** The numbers of a record in a queue: the index of its reader, how many records of that came before, and its offset. */
+/**
+ * The indexes of the three numbers that are kept for a record: the index of its reader, the count
+ * of that reader's earlier records, and its offset.
+ */
 const LOG = 0
 const INDEX = 1
 const OFFSET = 2
 const FIELD_COUNT = 3
 
-/** Records that have left the merge. An object for each would outlive the young generation, and cost a sixth of a copy's time. */
+/**
+ * A queue of records that have left the merge, in one typed array. An object for each would outlive
+ * the young generation, and cost a sixth of a copy's time.
+ */
 class TakenRecords {
   #numbers = new Float64Array(16 * FIELD_COUNT)
   #head = 0
@@ -34,7 +43,7 @@ class TakenRecords {
     return this.#head >= this.#end
   }
 
-  /** Of the first record. */
+  /** Returns one of the numbers of the first record. */
   field(field: number): number {
     return this.#numbers[this.#head + field] ?? 0
   }
@@ -61,8 +70,10 @@ class TakenRecords {
 }
 
 /**
- * Follows each record from the merge to its acknowledgement. A sink takes the records in the order
- * of the merge, and each partition of the destination acknowledges its own in that order.
+ * Tracks how far each source partition of a `copy` has been acknowledged, so that a copy that ends
+ * early can say where to continue. It follows each record from the merge of the sources
+ * (operations/copy/time-merge.ts) to its acknowledgement. A sink takes the records in the order of
+ * the merge, and each partition of the destination acknowledges its own in that order.
  */
 export class SentOffsets {
   #readers: readonly LogReader[] = []
@@ -70,18 +81,24 @@ export class SentOffsets {
   readonly #unplaced = new TakenRecords()
   readonly #unacknowledged: (TakenRecords | undefined)[] = []
 
-  /** Returns what the merge calls before it takes the first record of a reader's queue. */
+  /**
+   * Registers the readers of the merge, and returns the callback that the merge calls before it
+   * takes a record from a reader's queue.
+   */
   watch(readers: readonly LogReader[]): (log: number, queue: RecordQueue) => void {
     this.#readers = readers
     return (log, queue) => this.#unplaced.push(log, queue.takenCount, queue.offsetDelta)
   }
 
-  /** A copy in whole batches has no merge, and its readers follow their own records. */
+  /**
+   * Registers the readers of a copy in whole batches, which has no merge. Those readers track their
+   * own records.
+   */
   watchBatches(readers: readonly FollowedReader[]): void {
     this.#batchReaders = readers
   }
 
-  /** The next record goes to this partition of the destination. */
+  /** Records that the next record of the merge goes to this partition of the destination. */
   place(partition: number): void {
     const from = this.#unplaced
     const to = (this.#unacknowledged[partition] ??= new TakenRecords())
@@ -93,7 +110,7 @@ export class SentOffsets {
     this.#unacknowledged[partition]?.drop(count)
   }
 
-  /** Call it once, after the copy has ended. */
+  /** Returns the progress of each source partition. Call it once, after the copy has ended. */
   finish(): ReadonlyMap<PartitionName, SentPartition> {
     const firstOpen = new Map<number, { readonly index: number; readonly offsetDelta: number }>()
     for (const queue of [this.#unplaced, ...this.#unacknowledged]) {

@@ -7,22 +7,32 @@ import type { SelectedBatch } from '../../sources/read/record-pass.ts'
 export interface SourceBatch {
   readonly batch: Batch
   readonly count: number
-  /** The same batch if a producer can send its records as they are encoded: all are taken, without a gap, with timestamps of their own. */
+  /**
+   * The batch again, if a producer can send its records as they are encoded: all are selected, have
+   * no gaps in their offsets, and have CreateTime timestamps. Otherwise undefined.
+   */
   readonly whole: RecordBatch | undefined
   readonly records: () => Iterable<LogRecord>
 }
 
-/** Returns whether it takes another batch. */
+/** Receives a batch, and returns whether it wants another. */
 export type TakeBatch = (batch: SourceBatch) => boolean | Promise<boolean>
 
-/** The batches of one partition. They are pushed, because a promise for each would cost more than a batch of one record. */
+/**
+ * The batches of one partition. They are pushed to a callback, because a promise for each would
+ * cost more than a batch of one record.
+ */
 export interface BatchSource {
   /** Gives the next batches to `take` until that returns false. Resolves to false at the end of the partition. */
   read(take: TakeBatch): Promise<boolean>
   close(): unknown
 }
 
-/** @param untilTimestamp does not apply to the records of a transaction, since its marker decides for all of them */
+/**
+ * Returns the records to send of a batch that was read.
+ * @param untilTimestamp leaves out the records at or after this time. It does not apply to the
+ * records of a transaction, whose marker decides for all of them.
+ */
 export function sourceBatchOf(
   { batch, count, records }: SelectedBatch,
   untilTimestamp?: bigint,

@@ -5,8 +5,9 @@ import type { LogReader } from './log-reader.ts'
 import type { RecordChanges, RecordQueue } from './record-queue.ts'
 
 /**
- * Takes the earliest record of several queues again and again. It is a tree of losers, in which
- * each record costs one comparison for each level.
+ * Merges the records of several partitions by timestamp, for the `copy` command. It repeatedly
+ * takes the earliest of the first records of the readers' queues. It is a tournament tree of
+ * losers, in which each record costs one comparison for each level.
  */
 export class TimeMerge {
   readonly #readers: readonly LogReader[]
@@ -21,8 +22,8 @@ export class TimeMerge {
   #left: number
 
   /**
-   * @param readers their queues are filled
-   * @param onTake is called before the first record of a reader's queue is taken
+   * @param readers the readers, whose queues must already be filled
+   * @param onTake called before each record is taken from a reader's queue
    */
   constructor(
     readers: readonly LogReader[],
@@ -47,7 +48,8 @@ export class TimeMerge {
   }
 
   /**
-   * Adds records until a queue is empty, and returns its reader. Refill that one, and call {@link reorder}.
+   * Adds records to the sink until a queue is empty, and returns its reader. The caller refills
+   * that reader, and calls {@link reorder}.
    * @returns undefined after the last record
    */
   addTo(sink: RecordSink): LogReader | undefined {
@@ -69,7 +71,7 @@ export class TimeMerge {
     return undefined
   }
 
-  /** Finds the next winner after the last one has got another first record. */
+  /** Finds the next winner, after the first record of the last winner's queue has changed. */
   reorder(): void {
     const losers = this.#losers
     let winner = this.#winner

@@ -1,3 +1,8 @@
+/**
+ * Aborts hanging transactions in a running cluster by writing abort markers to their partitions
+ * (KIP-664). A transaction hangs if a partition has it open but no coordinator does, so that
+ * nothing would ever end it.
+ */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerRefusedError, KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../client/cluster.ts'
@@ -9,8 +14,9 @@ import { inRequests, WRITE_TXN_MARKERS } from './exchanges.ts'
 import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
 
 /**
- * Aborts the transactions that still hang. A marker ends whatever its producer has open in the partition, so the coordinators are
- * the last to be asked before it, and a marker that fails is not sent again without asking them.
+ * Aborts the given transactions if they still hang. A marker ends whatever transaction its producer
+ * has open in the partition. The coordinators are therefore asked immediately before it is written,
+ * and again before a failed marker is retried.
  *
  * @param signal ends the retries
  */
@@ -43,7 +49,8 @@ export async function abortHanging(
 const isHanging = ({ status }: Examined): boolean => status === 'hanging'
 
 /**
- * A marker has the epochs that the partition knows, so the leader rejects it if the producer has written with a newer one.
+ * Sends abort markers to one leader. A marker has the epochs that the partition knows, so the
+ * leader rejects it if the producer has written with a newer one.
  * Kafka: tools/TransactionsCommand.java, buildAbortSpec
  */
 function writeMarkers(
@@ -98,8 +105,10 @@ function notAborted(errorCode: number, transaction: PartitionProducer): KafkatsE
 }
 
 /**
- * Before transaction version 2 a producer keeps its epoch from one transaction to the next. It can then begin one between the
- * coordinator's answer and the marker, which no request can prevent. Its sequence number shows afterwards that it has written.
+ * Adds an error to each aborted transaction whose producer wrote during the abort. Before
+ * transaction version 2 a producer keeps its epoch from one transaction to the next. It can then
+ * begin one between the coordinator's answer and the marker, which no request can prevent. Its
+ * sequence number shows afterwards that it has written.
  */
 async function withLateWrites(cluster: Cluster, all: readonly Examined[]): Promise<Examined[]> {
   const isAtRisk = ({ status, described, transaction }: Examined): boolean =>

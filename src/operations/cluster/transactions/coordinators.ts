@@ -1,3 +1,8 @@
+/**
+ * Asks the transaction coordinators of a running cluster whether they know the transactions that
+ * partitions have open. A transaction that no coordinator has open for its partition is hanging
+ * (KIP-664).
+ */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import type { KafkatsError } from '../../../base/errors.ts'
 import { topicFailure } from '../../../client/catalog.ts'
@@ -11,19 +16,28 @@ import { inRequests, LIST_TRANSACTIONS } from './exchanges.ts'
 import { ACL_HINT, describeTransactions, provenComplete } from './probes.ts'
 import type { PartitionProducer } from './producers.ts'
 
-/** What the coordinators say of a transaction that a partition has open. */
+/**
+ * The coordinators' answer about a transaction that a partition has open: whether one of them has
+ * that partition in the producer's transaction.
+ */
 export type CoordinatorAnswer = {
-  /** The producer's transactional id as its coordinator describes it; undefined if none does. */
+  /**
+   * The state of the producer's transactional id, as its coordinator describes it; undefined if
+   * none does.
+   */
   readonly described: TransactionState | undefined
 } & (
   | { readonly kind: 'has-partition' | 'lacks-partition' }
   | { readonly kind: 'unknown'; readonly error: KafkatsError }
 )
 
-/** In these states a coordinator is writing markers. After a failover it would write them again, so its list proves nothing yet. */
+/**
+ * The states in which a coordinator is writing markers. After a failover it would write them again,
+ * so a partition that is missing from its list proves nothing yet.
+ */
 const ENDING_STATES = new Set(['PrepareCommit', 'PrepareAbort', 'PrepareEpochFence'])
 
-/** What the brokers have returned, and the error of one that has not. */
+/** The combined results of several brokers, and the error of the first that failed. */
 interface Gathered<T> {
   readonly items: readonly T[]
   readonly failure: KafkatsError | undefined
@@ -37,8 +51,9 @@ interface Listed {
 }
 
 /**
- * Asks all brokers, in one attempt, whether they have these transactions open. The answer is `lacks-partition` only with a proof:
- * every broker has answered, and either one of them lists the producer or their lists are {@link provenComplete}.
+ * Asks all brokers, without retries, whether they have these transactions open. The answer is
+ * `lacks-partition` only with a proof: every broker has answered, and either one of them lists the
+ * producer, or {@link provenComplete} has shown that their lists leave nothing out.
  */
 export async function askCoordinators(
   cluster: Cluster,
@@ -67,7 +82,11 @@ export async function askCoordinators(
   }
 }
 
-/** @returns with `unproven` why a producer that is not listed may still have a coordinator */
+/**
+ * Asks every broker for the transactional ids of the producers.
+ * @returns the listing, and as `unproven` the reason, if any, why a producer that is not listed may
+ * still have a coordinator
+ */
 async function listProducers(
   cluster: Cluster,
   producerIds: readonly bigint[],
@@ -153,7 +172,10 @@ function listAt(
   })
 }
 
-/** Leaves out an id that has expired since it was listed, because it has no transaction open. */
+/**
+ * Describes the transactional ids that one broker has listed. An id that has expired since is left
+ * out, because it has no transaction open.
+ */
 async function describeAt(
   cluster: Cluster,
   broker: number,

@@ -5,26 +5,34 @@ import { askCoordinators, type CoordinatorAnswer } from './coordinators.ts'
 import { describeAgain, keyOf, type PartitionProducer } from './producers.ts'
 
 /**
- *   live      its coordinator has it open for this partition, and is going to end it
- *   hanging   no coordinator has it open for this partition
- *   unknown   a broker has not answered, or the user may not ask
- *   aborted   it hung, and this command has written its marker
+ * The status of a transaction that a partition has open.
+ *
+ *    live      its coordinator has it open for this partition, and is going to end it
+ *    hanging   no coordinator has it open for this partition
+ *    unknown   a broker has not answered, or the user may not ask
+ *    aborted   it hung, and this command has written its marker
  */
 export type TransactionStatus = 'live' | 'hanging' | 'unknown' | 'aborted'
 
-/** What is known of a transaction that a partition had open. */
+/** The result of examining a transaction that a partition had open. */
 export interface Examined {
   readonly transaction: PartitionProducer
+  /**
+   * The state of the producer's transactional id at its coordinator; undefined if no coordinator
+   * describes it.
+   */
   readonly described: TransactionState | undefined
-  /** `ended` if it got a marker while it was examined. */
+  /** The transaction's status, or `ended` if it got a marker while it was examined. */
   readonly status: TransactionStatus | 'ended'
-  /** Why it is unknown, or what went wrong in its abort. */
+  /** The reason why the status is `unknown`, or the error of the abort. */
   readonly error?: KafkatsError
 }
 
 /**
- * Finds out which transactions hang. A coordinator learns of a partition before the first record, and forgets it after the
- * marker. So a transaction hangs if no coordinator has the partition at a moment before and after which the partition has it open.
+ * Finds out which open transactions of a running cluster hang. A coordinator learns of a partition
+ * before the first record, and forgets it after the marker. A transaction therefore hangs if no
+ * coordinator has the partition, and the partition has the transaction open both before and after
+ * the coordinators are asked.
  */
 export function examine(
   cluster: Cluster,
@@ -40,7 +48,10 @@ export function examine(
 
 const isLive = ({ status }: Examined): boolean => status === 'live'
 
-/** The status by the coordinators alone. A `hanging` one may still turn out to have ended. */
+/**
+ * Returns the status according to the coordinators alone. A `hanging` transaction may still turn
+ * out to have ended.
+ */
 export function examinedBy(answer: CoordinatorAnswer, transaction: PartitionProducer): Examined {
   const { described } = answer
   if (answer.kind === 'unknown')
@@ -48,7 +59,10 @@ export function examinedBy(answer: CoordinatorAnswer, transaction: PartitionProd
   return { transaction, described, status: answer.kind === 'has-partition' ? 'live' : 'hanging' }
 }
 
-/** Asks the leaders again. A transaction keeps its status only if it is still open at the same offset. */
+/**
+ * Asks the leaders again, and marks as `ended` each transaction that is not still open at the same
+ * offset.
+ */
 export async function withEnds(cluster: Cluster, all: readonly Examined[]): Promise<Examined[]> {
   const currentOf = await describeAgain(
     cluster,
@@ -64,7 +78,10 @@ export async function withEnds(cluster: Cluster, all: readonly Examined[]): Prom
   })
 }
 
-/** Repeats an attempt for the transactions that have an error, while one of those is retriable. The results keep the order of `open`. */
+/**
+ * Runs `attempt`, and repeats it for the transactions that have an error, while one of those errors
+ * is retriable. The results keep the order of `open`.
+ */
 export async function untilSettled(
   cluster: Cluster,
   open: readonly PartitionProducer[],

@@ -1,4 +1,8 @@
-/** The requests with which hanging transactions are found and aborted (KIP-664). Kafka 3.0 has them all. */
+/**
+ * The APIs with which hanging transactions are found and aborted (KIP-664). Kafka 3.0 has them all.
+ * Each is an exchange: a request, its response, and the versions in which they may be sent
+ * (client/exchanges.ts).
+ */
 import { DESCRIBE_PRODUCERS_REQUEST } from '../../../protocol/messages/describe-producers-request.ts'
 import { DESCRIBE_PRODUCERS_RESPONSE } from '../../../protocol/messages/describe-producers-response.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../protocol/messages/describe-transactions-request.ts'
@@ -29,7 +33,10 @@ export const WRITE_TXN_MARKERS = {
   lastVersion: 1,
 } as const
 
-/** A broker builds a whole response in memory, and ours closes the connection of a request that names too much. */
+/**
+ * The maximum number of items in one request. A broker builds a whole response in memory, and a
+ * kafkats broker closes the connection of a request that names too many.
+ */
 const MAX_ITEMS = 2000
 
 /** Sends a list in as many requests as it needs, one after the other, and joins the lists of the responses. */

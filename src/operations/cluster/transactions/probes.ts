@@ -1,7 +1,11 @@
 /**
- * ListTransactions does not say what it leaves out: the ids that the user may not describe, and the partitions of
- * `__transaction_state` that no broker has loaded. DescribeTransactions does answer with an error in both cases, also for an id
- * that does not exist. Such made-up ids, the probes, therefore show whether a listing is complete. They create nothing.
+ * Proves that a listing of a cluster's transactional ids is complete, which must be certain before
+ * a transaction is called hanging.
+ *
+ * ListTransactions does not say what it leaves out: the ids that the user may not describe, and the
+ * partitions of `__transaction_state` that no broker has loaded. DescribeTransactions does answer
+ * with an error in both cases, also for an id that does not exist. Such made-up ids, the probes,
+ * therefore show whether a listing is complete. They create nothing.
  */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { KafkatsError } from '../../../base/errors.ts'
@@ -16,15 +20,19 @@ import { DESCRIBE_TRANSACTIONS, inRequests } from './exchanges.ts'
 
 export const ACL_HINT = `the cluster's ACLs must allow the user to DESCRIBE all transactional ids, the cluster and the topic ${TRANSACTIONS_TOPIC}`
 
-/** The brokers that run, and the number of partitions of `__transaction_state`, which is 0 without that topic. */
+/**
+ * The ids of the live brokers, and the number of partitions of `__transaction_state`, which is 0 if
+ * that topic does not exist.
+ */
 export interface Coordinators {
   readonly brokers: readonly number[]
   readonly partitionCount: number
 }
 
 /**
- * Runs `list`, and throws BrokerRefusedError unless the brokers have shown that it can have left out no transactional id.
- * Each partition must be loaded at the same broker before and after, because one that moves meanwhile may be in neither list.
+ * Runs `list`, and throws BrokerRefusedError unless probes show that it cannot have left out a
+ * transactional id. Each partition of `__transaction_state` must be loaded at the same broker
+ * before and after, because one that moves meanwhile may be in neither broker's list.
  */
 export async function provenComplete<T>(
   cluster: Cluster,
@@ -61,11 +69,14 @@ async function transactionalIdAcls(cluster: Cluster): Promise<readonly AclSummar
 }
 
 /**
- * An authorizer treats all ids alike that match the same ACLs. So a user may describe every id if that holds for each literal name,
- * for one id below each prefix, and for one that no ACL names. The broker decides, so super users and hosts need no rule here.
+ * Returns probes that cover every combination of ACLs. An authorizer treats all ids alike that
+ * match the same ACLs. A user may therefore describe every id if that holds for each literal name,
+ * for one id under each prefix, and for one that no ACL names (`unnamed`). The broker decides, so
+ * super users and hosts need no rule here.
  */
 function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; ofAcls: string[] } {
-  // No longer prefix can match an id that continues with a character which no ACL has.
+  // A probe continues with a character that no ACL contains, so that a longer prefix cannot match
+  // it.
   const used = new Set(acls.flatMap(({ resourceName }) => Array.from(resourceName)))
   let code = '~'.charCodeAt(0)
   while (used.has(String.fromCodePoint(code))) code++
@@ -76,7 +87,9 @@ function probesOfAcls(acls: readonly AclSummary[]): { unnamed: string; ofAcls: s
   return { unnamed, ofAcls: [...new Set([unnamed, ...named])] }
 }
 
-/** An id for each partition of `__transaction_state`, in their order. */
+/**
+ * Returns one probe id for each partition of `__transaction_state`, in the order of the partitions.
+ */
 function probesOfPartitions(prefix: string, partitionCount: number): string[] {
   const ids = new Map<number, string>()
   for (let number = 0; ids.size < partitionCount; number++) {
@@ -86,7 +99,10 @@ function probesOfPartitions(prefix: string, partitionCount: number): string[] {
   return [...ids].sort(([a], [b]) => a - b).map(([, id]) => id)
 }
 
-/** The ids whose partitions the broker has loaded. Throws BrokerRefusedError if the user may not describe one. */
+/**
+ * Returns those of the ids whose partitions the broker has loaded. Throws BrokerRefusedError if the
+ * user may not describe one.
+ */
 async function coordinatedBy(
   cluster: Cluster,
   broker: number,

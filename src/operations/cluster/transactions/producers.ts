@@ -7,22 +7,26 @@ import { nameOf, type Place } from '../../../client/place.ts'
 import { refusal } from '../../../client/refusal.ts'
 import { DESCRIBE_PRODUCERS, inRequests } from './exchanges.ts'
 
-/** A producer as the leader of one partition knows it. */
+/**
+ * The state of a producer in one partition of a running cluster, as the leader reports it in
+ * DescribeProducers.
+ */
 export interface PartitionProducer extends Place {
-  /** The broker that has described it. */
+  /** The id of the broker that has described the producer. */
   readonly leader: number
   readonly producerId: bigint
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
   readonly lastSequence: number
   readonly lastTimestamp: bigint
-  /** Where its open transaction begins; -1 without one. */
+  /** The first offset of the producer's open transaction; -1 if it has none. */
   readonly firstOffset: bigint
 }
 
 /**
- * Asks the leaders of partitions for their producers. Only the wanted ones are kept, because a partition may know very many.
- * @returns by the name of each partition, its producers or why they are not known
+ * Asks the leaders of partitions for their producers. Only the wanted ones are kept, because a
+ * partition may know very many.
+ * @returns the producers or the error of each partition, keyed by names such as `orders-0`
  */
 export function describeProducers(
   cluster: Cluster,
@@ -83,7 +87,10 @@ export function unreadableTopic(topic: string): KafkatsError {
   })
 }
 
-/** Describes producers again. The function returns undefined for one that its partition has forgotten. */
+/**
+ * Asks the leaders about these producers again, and returns a function that gives the current state
+ * of each. That function returns undefined for a producer that its partition has forgotten.
+ */
 export async function describeAgain(
   cluster: Cluster,
   producers: readonly PartitionProducer[],
@@ -99,12 +106,12 @@ export async function describeAgain(
   }
 }
 
-/** Tells apart the producers of all partitions. */
+/** Returns a key that identifies a producer together with its partition. */
 export function keyOf(producer: Place & { readonly producerId: bigint }): string {
   return `${nameOf(producer)} ${producer.producerId}`
 }
 
-/** Each partition once. */
+/** Returns the distinct partitions of the producers. */
 export function placesOf(producers: readonly PartitionProducer[]): Place[] {
   return [...new Map(producers.map((each) => [nameOf(each), each])).values()]
 }

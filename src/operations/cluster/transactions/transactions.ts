@@ -33,29 +33,46 @@ export interface ClusterTransaction {
   readonly producerEpoch: number
   readonly firstOffset: bigint
   readonly status: TransactionStatus
-  /** What a coordinator says of the producer; null if none lists it. */
+  /**
+   * The producer's transactional id and state at its coordinator; null if no coordinator lists the
+   * producer.
+   */
   readonly coordinator: { readonly transactionalId: string; readonly state: string } | null
   /** The timestamp of the producer's last record in the partition. */
   readonly lastTimestamp: bigint
-  /** Since a live one began. For the others it counts from `lastTimestamp`, because only a coordinator knows the start. */
+  /**
+   * The time since a live transaction began; null if it is unknown. For any other it counts from
+   * `lastTimestamp`, because only a coordinator knows the start.
+   */
   readonly ageMs: number | null
-  /** Of the partition, before any abort. */
+  /** The last stable offset of the partition, before any abort; null if it could not be listed. */
   readonly lastStableOffset: bigint | null
-  /** The offsets from its first one to the high watermark, which `read_committed` consumers cannot read. */
+  /**
+   * The number of offsets from the transaction's first one to the high watermark, which
+   * `read_committed` consumers cannot read.
+   */
   readonly blockedOffsets: bigint | null
 }
 
 export interface ClusterTransactions {
-  /** In the order of their partitions, and in each partition the oldest first. */
+  /** The transactions, ordered by partition, and in each partition the oldest first. */
   readonly transactions: readonly ClusterTransaction[]
 }
 
 export interface ClusterTransactionsOptions extends SummaryOptions, TopicChoice {
-  /** Aborts the hanging transactions. It is called before the first marker, and its signal ends the retries. */
+  /**
+   * A callback whose presence asks for the hanging transactions to be aborted. It is called before
+   * the first marker, and returns a signal that ends the retries.
+   */
   readonly beforeAbort?: (() => AbortSignal) | undefined
 }
 
-/** The open transactions of the topics that the user may see. `onError` takes each partition that is missing, and each doubt. */
+/**
+ * Lists the open transactions in the topics of a running cluster that the user may see, finds out
+ * which hang, and aborts those if the options ask for it. `onError` receives the error of each
+ * partition that is left out, and of each transaction whose status is unknown or whose abort
+ * failed.
+ */
 export function transactionsOfCluster(
   connection: ClusterOptions,
   options: ClusterTransactionsOptions,
@@ -84,14 +101,19 @@ export function transactionsOfCluster(
   })
 }
 
-/** Metadata leaves out the topics that the user may not describe. The one that matters most is asked for by its name. */
+/**
+ * Returns the partitions to examine. Metadata leaves out the topics that the user may not describe,
+ * so `__consumer_offsets`, which matters most, is asked for by name, and gives an error in `hidden`
+ * if it is one of them.
+ */
 async function chosenPlaces(
   cluster: Cluster,
   { topic, partition }: TopicChoice,
 ): Promise<{ readonly places: readonly Place[]; readonly hidden: readonly KafkatsError[] }> {
   if (topic !== undefined)
     return { places: await partitionsOfTopic(cluster, topic, { partition }), hidden: [] }
-  // No transaction writes to the other internal topics, so the user needs no right to read them.
+  // No transaction writes to an internal topic other than `__consumer_offsets`, so the user needs
+  // no right to read those.
   const places = (await readTopics(cluster)).topics
     .filter(({ name, isInternal }) => isInternal !== true || name === OFFSETS_TOPIC)
     .flatMap(placesOfTopic)
@@ -156,7 +178,8 @@ function rowOf(
       lastTimestamp,
       ageMs: since < 0n ? null : Math.max(0, nowMs - Number(since)),
       lastStableOffset: stable,
-      // The last stable offset is above the first one if the log start has passed that.
+      // The last stable offset is above the transaction's first offset if the log start offset has
+      // passed that.
       blockedOffsets:
         stable === null || end === null ? null : highest(0n, end - highest(stable, firstOffset)),
     },
