@@ -1,3 +1,7 @@
+/**
+ * A cache that speeds up the replay of `__consumer_offsets` in internal-topics/groups/replay.ts, by
+ * decoding only the changed fields of an offset commit.
+ */
 import { ByteStrings } from '../../base/bytes/byte-strings.ts'
 import { int64At } from '../../base/bytes/int64.ts'
 import {
@@ -9,19 +13,23 @@ import type { RecordCursor } from '../../records/record.ts'
 import type { OffsetKey } from './offset-store.ts'
 
 /**
- * The value of a commit begins like this in all its versions.
+ * The byte position of the offset in the value of a commit, which begins like this in all its
+ * versions:
  *
- *   version          int16
- *   offset           int64
- *   leaderEpoch      int32    from version 3 on
- *   metadata         string
- *   commitTimestamp  int64
+ *    version          int16
+ *    offset           int64
+ *    leaderEpoch      int32    from version 3 on
+ *    metadata         string
+ *    commitTimestamp  int64
  */
 const OFFSET_POSITION = 2
 const INT64_BYTES = 8
 const FIRST_VERSION_WITH_EPOCH = 3
 
-/** A compacted log may have a million keys that each come once. */
+/**
+ * The number of keys at which the cache is emptied. A compacted log may have a million keys that
+ * each occur once.
+ */
 const MAX_KEYS = 50_000
 
 export interface KnownCommit {
@@ -35,8 +43,8 @@ export interface KnownCommit {
 }
 
 /**
- * The last decoded commit of each key. A consumer's next commit nearly always differs from it only in the offset and the time, and
- * comparing the other bytes takes much less time than decoding them.
+ * The last decoded commit of each key. A consumer's next commit nearly always differs from it only
+ * in the offset and the timestamp, and comparing the other bytes is much faster than decoding them.
  */
 export class KnownCommits {
   #keys = new ByteStrings()
@@ -59,7 +67,10 @@ export class KnownCommits {
     return known
   }
 
-  /** Takes over a decoded commit and its bytes. */
+  /**
+   * Caches a decoded commit with the bytes of its key and value. The cache owns `value` afterwards,
+   * and changes it.
+   */
   add(keyBytes: Buffer, bytes: Buffer, key: OffsetKey, value: OffsetCommitValue): void {
     if (this.#keys.count === MAX_KEYS) {
       this.#keys = new ByteStrings()
@@ -75,7 +86,7 @@ export class KnownCommits {
       type: 'OffsetCommit',
       key,
       value,
-      // A small Buffer would keep the whole pool that it is cut from.
+      // The copy is a Uint8Array, because a small Buffer would keep Node's whole pool alive.
       bytes: new Uint8Array(bytes),
       timestampPosition: reader.index,
       deferredOffset: undefined,

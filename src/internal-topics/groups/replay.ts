@@ -17,7 +17,10 @@ import { type CommittedOffset, OffsetStore } from './offset-store.ts'
 
 export type GroupType = 'Classic' | 'Consumer' | 'Share' | 'Streams'
 
-/** Partitions of a topic; its id stands for the name where the record has no name. */
+/**
+ * A member's partitions of one topic. A record gives either the topic's name or its id, and the
+ * other is undefined.
+ */
 export interface AssignedPartitions {
   readonly topic: string | undefined
   readonly topicId: string | undefined
@@ -32,28 +35,34 @@ export interface ReplayedMember {
   readonly assigned: readonly AssignedPartitions[]
 }
 
-/** A group as the records of `__consumer_offsets` leave it. */
+/** A group's state after the records of `__consumer_offsets` have been replayed. */
 export interface ReplayedGroup {
   readonly groupId: string
   readonly type: GroupType
   /** Kafka's name for the state that a coordinator gives the group when it loads it. */
   readonly state: string
-  /** `consumer`, `connect`, …; null if nobody ever joined. */
+  /** The protocol type, such as `consumer` or `connect`, or null if no member has ever joined. */
   readonly protocolType: string | null
-  /** Of a classic group the chosen protocol, of others what their members ask for; null for none. */
+  /**
+   * The chosen protocol of a classic group, or the server-side assignor that the members of another
+   * group ask for. Null if there is none.
+   */
   readonly assignor: string | null
-  /** When a classic group changed its state last, −1 if unknown. */
+  /** The time of a classic group's last change of state, or −1 if it is unknown. */
   readonly stateTimestamp: bigint
   readonly members: readonly ReplayedMember[]
 }
 
-/** A group whose members are kept in records of their own: consumer, share and streams groups. */
+/**
+ * A consumer, share or streams group. Unlike a classic group, it has separate records for each
+ * member.
+ */
 interface ModernGroup {
   readonly type: Exclude<GroupType, 'Classic'>
   epoch: number
   assignmentEpoch: number
   readonly members: Map<string, ModernMember>
-  /** Of a streams group: what the tasks of a part of its program read, by the name of the part. */
+  /** The topics that each subtopology of a streams group reads, by subtopology id. */
   sources: ReadonlyMap<string, readonly string[]>
 }
 
@@ -65,12 +74,13 @@ interface ModernMember {
   epoch: number
   isStable: boolean
   assigned: readonly AssignedPartitions[]
-  /** Of a streams group: the parts of the program that it runs, and for which partitions. */
+  /** The active tasks of a member of a streams group. */
   tasks: readonly Task[]
 }
 
 type Task = Pick<TaskIds, 'subtopologyId' | 'partitions'>
 
+/** The code of the member state "stable" in the record of a member's current assignment. */
 const STABLE_MEMBER = 0
 
 /**
@@ -88,11 +98,13 @@ export class GroupReplay {
   readonly #deferred: KnownCommit[] = []
   readonly #classic = new Map<string, GroupMetadataValue>()
   readonly #modern = new Map<string, ModernGroup>()
-  /** Groups that a record of offsets names. */
+  /** The groups that occur in the key of an offset commit. */
   readonly #named = new Set<string>()
   readonly #known = new KnownCommits()
   readonly #cursor = new RecordCursor(NO_BYTES, 0, {})
-  /** Records that cannot be read, which are passed over as a coordinator does. */
+  /**
+   * The number of records that could not be decoded. They are skipped, as a coordinator skips them.
+   */
   unreadable = 0
 
   /** The offsets after all batches so far. Ask again after {@link add}. */
@@ -109,7 +121,11 @@ export class GroupReplay {
     }
   }
 
-  /** @param coordinatorPartition of `__consumer_offsets`, where a marker ends a transaction */
+  /**
+   * Replays the next batch of a partition.
+   * @param coordinatorPartition the partition of `__consumer_offsets` that holds the batch. A
+   * marker ends a transaction only in its own partition.
+   */
   add(coordinatorPartition: number, batch: Batch): void {
     const transaction = batch.isTransactional
       ? { producerId: batch.producerId, coordinatorPartition }
@@ -150,11 +166,11 @@ export class GroupReplay {
     }
   }
 
-  /** In the order of their names. */
+  /** Returns the groups, sorted by id. */
   groups(): readonly ReplayedGroup[] {
     this.#applyDeferred()
     const ids = new Set([...this.#classic.keys(), ...this.#modern.keys()])
-    // A group that only committed offsets has no record of its own.
+    // A group that has only committed offsets has no group record.
     for (const id of this.#named) if (this.offsets.ofGroup(id).size > 0) ids.add(id)
     return [...ids].sort(naturalOrder).map((groupId) => {
       const modern = this.#modern.get(groupId)
@@ -164,7 +180,7 @@ export class GroupReplay {
     })
   }
 
-  /** The last record of a classic group. */
+  /** Returns the value of a classic group's last record, or undefined if it is no such group. */
   classicValueOf(groupId: string): GroupMetadataValue | undefined {
     return this.#classic.get(groupId)
   }
@@ -172,7 +188,7 @@ export class GroupReplay {
   #read(key: Buffer | null, value: Buffer | null): GroupRecord | undefined {
     if (key === null) return undefined
     try {
-      // The members of a classic group keep parts of the value.
+      // The value is copied, because the members of a classic group keep slices of it.
       const record = readGroupRecord({ key, value: value && Buffer.from(value) })
       if (record?.type === 'OffsetCommit' && record.value !== null && value !== null) {
         this.#known.add(key, value, record.key, record.value)
@@ -277,6 +293,7 @@ export class GroupReplay {
     }
   }
 
+  /** Returns the group, after creating it if it is missing or has another type. */
   #modernOf(groupId: string, type: ModernGroup['type']): ModernGroup {
     const found = this.#modern.get(groupId)
     if (found?.type === type) return found
@@ -311,7 +328,7 @@ export class GroupReplay {
   }
 }
 
-/** A legacy commit lacks some of the fields. */
+/** Converts the value of a commit. Fields that a legacy commit lacks get their defaults. */
 function committedOffset(
   value: Pick<CommittedOffset, 'offset' | 'metadata' | 'commitTimestamp'> &
     Partial<CommittedOffset>,
@@ -365,7 +382,10 @@ function modernGroup(groupId: string, group: ModernGroup): ReplayedGroup {
   }
 }
 
-/** The partitions of a task are those of each topic that its part of the program reads. */
+/**
+ * Returns the partitions that streams tasks read: their partition numbers in each source topic of
+ * their subtopology.
+ */
 function readByTasks(
   tasks: readonly Task[],
   sources: ModernGroup['sources'],
@@ -375,7 +395,11 @@ function readByTasks(
   )
 }
 
-/** Kafka: coordinator/group/modern/consumer/ConsumerGroup.java, `maybeUpdateGroupState` */
+/**
+ * Derives a group's state from its epochs and its members.
+ *
+ * Kafka: coordinator/group/modern/consumer/ConsumerGroup.java, `maybeUpdateGroupState`
+ */
 function modernState({ type, epoch, assignmentEpoch, members }: ModernGroup): string {
   if (members.size === 0) return 'Empty'
   if (type === 'Share') return 'Stable'
@@ -391,7 +415,10 @@ function consumerAssignment(bytes: Buffer): readonly AssignedPartitions[] {
   return found.map(({ topic, partitions }) => ({ topic, topicId: undefined, partitions }))
 }
 
-/** A message behind its version, as consumers send them to each other; undefined for other bytes. */
+/**
+ * Decodes an int16 version and the message after it, which is how consumers encode subscriptions
+ * and assignments. Returns undefined if the bytes are not such a message.
+ */
 export function embeddedMessage<T>(
   message: Message<T>,
   bytes: Buffer,

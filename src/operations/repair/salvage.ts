@@ -1,3 +1,8 @@
+/**
+ * The work of `recover --salvage`, which copies every batch that can still be trusted from a
+ * damaged partition into a new one, and reports what was left behind. Unlike a recovery, it keeps
+ * the batches after the damage and does not change the source.
+ */
 import { statSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
@@ -50,7 +55,7 @@ import { partitionPath } from '../../sources/locate/resolve-path.ts'
 import { newCopies } from '../../sources/locate/new-copies.ts'
 import { isDamage } from '../../sources/read/damage.ts'
 
-/** Bytes of the source that are not in the new partition. */
+/** A range of bytes in the source that is not in the new partition. */
 export interface LostBytes {
   readonly file: string
   readonly position: number
@@ -58,13 +63,19 @@ export interface LostBytes {
   readonly reason: string
 }
 
-/** Offsets around damage that no valid batch contains; both ends included. The last one may have no end that is known. */
+/**
+ * A range of offsets around damage that no valid batch contains. Both ends are included. `last` is
+ * null if the range is at the end of the log, and its end is unknown.
+ */
 export interface MissingOffsets {
   readonly first: bigint
   readonly last: bigint | null
 }
 
-/** A field of a batch's header that was false, which no checksum covers, and what it is in the new partition. */
+/**
+ * A wrong field in a batch header, which no checksum covers, with its value in the source and in
+ * the new partition.
+ */
 export interface CorrectedField {
   readonly file: string
   readonly position: number
@@ -73,13 +84,13 @@ export interface CorrectedField {
   readonly after: bigint
 }
 
-/** A transaction marker that the new partition has in the place of a lost one. */
+/** A transaction marker that the new partition has in place of a lost one. */
 export interface AddedMarker extends Pick<LostMarker, 'producerId' | 'firstOffset' | 'outcome'> {
   readonly offset: bigint
 }
 
 export interface SalvageResult {
-  /** The source, as it was given. */
+  /** The source partition directory, as the user gave it. */
   readonly partition: string
   /** The new partition directory. */
   readonly salvaged: string
@@ -88,9 +99,12 @@ export interface SalvageResult {
   readonly batches: number
   readonly bytes: number
   readonly lostBytes: readonly LostBytes[]
-  /** How many records in those bytes can be read, although nothing proves their bytes or offsets: see {@link unprovenBatches}. */
+  /**
+   * The number of records in `lostBytes` that still parse, although no checksum confirms their
+   * bytes or offsets. See {@link unprovenBatches}.
+   */
   readonly unprovenRecords: number
-  /** The ranges of offsets in which `dump` finds those records. */
+  /** The ranges of offsets in which the `dump` command finds those records. */
   readonly unprovenOffsets: readonly MissingOffsets[]
   readonly missingOffsets: readonly MissingOffsets[]
   readonly correctedFields: readonly CorrectedField[]
@@ -100,14 +114,18 @@ export interface SalvageResult {
 }
 
 /**
- * Copies every valid batch of a partition to a new one: the checksum is right, its offsets fit to those of the batches around
- * it, and the engine takes it as a follower would. No checksum covers base offset, size and leader epoch: false ones are
- * corrected if the batches around them leave no choice, else the batch is left out. Lost transaction markers are replaced, and
- * the deleted records below the log start are left out. The source is only read.
+ * Copies every valid batch of a partition to a new one. A batch is valid if its checksum is right,
+ * its offsets fit those of its neighbours, and the engine accepts it as a follower would.
  *
- * @param folder absent or empty; it becomes the partition if it is named like one, else contains it
+ * No checksum covers the base offset, the size and the leader epoch. A wrong one is corrected if
+ * the neighbouring batches leave only one possible value, and otherwise the batch is left out. Lost
+ * transaction markers are replaced, and the deleted records below the log start are left out. The
+ * source is only read.
  *
- * Throws InvalidArgumentError for a directory that is not empty.
+ * Throws InvalidArgumentError if the destination is not empty.
+ *
+ * @param destinationDir an absent or empty directory. It becomes the partition directory if it is
+ * named like one, and otherwise contains it.
  */
 export function salvagePartition(
   target: RepairTarget,
@@ -130,8 +148,12 @@ export function salvagePartition(
   })
 }
 
+/** The facts that the user needs to replace a partition with its salvaged copy. */
 export interface Replacement extends Pick<SalvageResult, 'partition' | 'salvaged'> {
-  /** `UID:GID` of the partition if its copy has others, with which the broker might not be able to write it. */
+  /**
+   * The `UID:GID` of the source if the copy has a different owner, in which case the broker might
+   * not be able to write it. Otherwise it is undefined.
+   */
   readonly owner: string | undefined
 }
 
@@ -143,7 +165,11 @@ export function replacementOf({ partition, salvaged }: SalvageResult): Replaceme
   return { partition, salvaged, owner: wanted === own ? undefined : wanted }
 }
 
-/** @param dir undefined for a dry run */
+/**
+ * Copies the valid batches into a new log.
+ * @param dir the directory to write, or undefined for a dry run
+ * @param salvaged the final path of the new partition, for the result
+ */
 function salvageInto(
   dir: string | undefined,
   target: RepairTarget,
@@ -187,14 +213,20 @@ function salvageInto(
   }
 }
 
-/** The name of the new partition directory: that of the source, or for a copy such as `orders-0.orig` one that a broker takes. */
+/**
+ * Returns the name of the new partition directory. It is the name of the source, unless that is a
+ * copy such as `orders-0.orig`, which gets a name that a broker accepts.
+ */
 export function salvagedName({ dir }: RepairTarget): string {
   const name = basename(dir)
   if (parsePartitionFolder(name) !== undefined) return name
   return /^[\w.-]+-\d+(?=\D)/.exec(name)?.[0] ?? `${name.replace(/[^\w.-]/g, '_')}-0`
 }
 
-/** Base offsets in order; those of which only the index is left, too. */
+/**
+ * Returns the base offsets of the segments in order, including those of which only the offset index
+ * is left.
+ */
 function segmentBases(fs: FileSystem, dir: string): readonly bigint[] {
   const offsets = new Set<bigint>()
   for (const name of fs.list(dir)) {
@@ -205,7 +237,10 @@ function segmentBases(fs: FileSystem, dir: string): readonly bigint[] {
   return [...offsets].sort((a, b) => (a < b ? -1 : 1))
 }
 
-/** The topic's id, so that a broker takes the directory for its own, and what only the metadata log has. */
+/**
+ * Copies the files that cannot be derived from the batches: the topic id, which a broker needs to
+ * accept the directory, and the quorum state and intact snapshots of a metadata log.
+ */
 function copySideFiles(fs: FileSystem, from: string, to: string): void {
   const files = [PARTITION_METADATA_NAME, QUORUM_STATE_NAME].map((name) => join(from, name))
   const snapshots = soundSnapshots(fs, from).map(({ file }) => file)
@@ -216,30 +251,37 @@ function copySideFiles(fs: FileSystem, from: string, to: string): void {
 }
 
 interface SourcePlace extends BatchPlace {
-  /** Of the `.log` file. */
+  /** The path of the `.log` file that holds the batch. */
   readonly path: string
   readonly position: number
 }
 
+/**
+ * The state of one salvage. Call `segment` for each segment in order, then `finish`, and finally
+ * `close`.
+ */
 class Salvage {
   readonly #target: RepairTarget
   readonly #fs: FileSystem
-  /** Undefined if nothing is written. */
+  /** The new log, or undefined in a dry run. */
   readonly #log: Log | undefined
   readonly #lost: LostBytes[] = []
   #unproven = 0
-  /** How much was lost before the last valid batch. */
+  /** The length of `#lost` and the count of unproven records at the last valid batch. */
   #lostBefore = { ranges: 0, unproven: 0 }
-  /** The last one has no end until a batch follows it. */
+  /**
+   * The offsets of the records that parse in damaged bytes. The last range has no end until a valid
+   * batch follows it.
+   */
   readonly #unprovenOffsets: MissingOffsets[] = []
-  /** What lost segments had before the first one that is left. */
+  /** The offsets of the lost segments before the first remaining one. */
   readonly #missingAtStart: MissingOffsets[] = []
   readonly #missing: MissingOffsets[] = []
-  /** The latest offsets that were skipped without damage, as compaction leaves them. */
+  /** The most recent range of offsets that was skipped without damage, as compaction leaves it. */
   #gap = { first: 0n, last: -1n }
   readonly #logStartOffset: bigint
   #hasBegun = false
-  /** The least offset that the next batch may have. */
+  /** The lowest offset that the next batch may have. */
   #nextOffset = 0n
   #batches = 0
   #bytes = 0
@@ -248,7 +290,7 @@ class Salvage {
   readonly #absences: Absences
   readonly #outcomes: TransactionOutcomes
   readonly #markers: AddedMarker[] = []
-  /** Something was lost since the last batch that was kept. */
+  /** Whether anything was lost since the last batch that was kept. */
   #isBroken = false
 
   constructor(
@@ -315,11 +357,16 @@ class Salvage {
     this.#pass(this.#absences.between({ from: this.#nextOffset, to: baseOffset }))
     this.#replace(this.#outcomes.lostBefore({ baseOffset }))
     if (log === undefined || log.segments.at(-1)?.size === 0) return
-    // A gap between segments would still be a loss in the new partition. An empty segment has only its name to keep the log end.
+    // After a loss the new segment starts at the log end, because a gap between segments would
+    // still look like a loss in the new partition. An empty segment keeps its base offset, because
+    // only its name records the log end.
     log.roll(this.#isBroken && !isEmpty ? log.logEndOffset : highest(baseOffset, log.logEndOffset))
   }
 
-  /** After the last segment. */
+  /**
+   * Accounts for the offsets and transaction markers that are lost at the end of the log. Call it
+   * after the last segment.
+   */
   finish(): void {
     this.#pass(this.#absences.atEnd(this.#nextOffset))
     this.#replace(this.#outcomes.lostAtEnd())
@@ -329,6 +376,7 @@ class Salvage {
     this.#isBroken ||= absence?.fate === 'lost'
   }
 
+  /** Appends a new transaction marker for each lost one at or above the log start. */
   #replace(markers: readonly LostMarker[]): void {
     for (const marker of markers) {
       const { producerId, firstOffset, lastOffset: offset, outcome } = marker
@@ -354,9 +402,14 @@ class Salvage {
     this.#corrected.push({ file: shownPath(this.#target, path), position, field, before, after })
   }
 
+  /**
+   * Copies a batch with a correct checksum, or records it as lost if its offsets are wrong or the
+   * engine refuses it.
+   */
   #take(found: Batch, place: SourcePlace): void {
     const { path, position } = place
-    // A compressed message of format 0 or 1 has its base offset in its records, and no log takes it without one.
+    // A compressed message of magic 0 or 1 has its base offset in its records. If they cannot be
+    // read, no log accepts it.
     try {
       void found.baseOffset
     } catch (error) {
@@ -373,7 +426,8 @@ class Salvage {
     if (refusal !== undefined) {
       if (!found.isControl) this.#addUnproven(found.count ?? 0)
       this.#lose(path, position, sizeInBytes, refusal)
-      // It has changed places with the batch before it.
+      // The batch fits into the previous gap, so it has changed places with the batch before it,
+      // and that gap is a loss.
       if (found.baseOffset >= this.#gap.first && found.lastOffset <= this.#gap.last) {
         this.#missing.push({ first: found.baseOffset, last: found.lastOffset })
       }
@@ -385,7 +439,7 @@ class Salvage {
       else this.#gap = gap
       if (gap.last < this.#logStartOffset) this.#forgetDeleted()
     }
-    // A dry run has no engine to refuse a marker that cannot be read.
+    // The marker may be unreadable here, because a dry run has no log that would have refused it.
     ifIntact(() => this.#outcomes.observe(batch ?? found))
     this.#isBroken = false
     this.#endUnproven(baseOffset)
@@ -396,16 +450,23 @@ class Salvage {
     this.#bytes += kept.sizeInBytes
   }
 
-  /** The part of a batch from the log start on; undefined if it ends before. */
+  /**
+   * Returns the part of a batch from the log start offset on, or undefined if the batch ends before
+   * that.
+   */
   #undeleted(batch: Batch): Batch | undefined {
     const start = this.#logStartOffset
     if (batch.lastOffset < start) return undefined
     if (batch.baseOffset >= start) return batch
-    // Records that cannot be decoded cannot be taken out, and the engine refuses the whole batch.
+    // Records that cannot be decoded cannot be removed, so the batch stays whole, and the engine
+    // refuses it.
     return ifIntact(() => batchFrom(batch, start)) ?? batch
   }
 
-  /** The bytes since the last valid batch had only deleted records, so they are no loss. */
+  /**
+   * Forgets the losses since the last valid batch. Those bytes held only records below the log
+   * start, so they are no loss.
+   */
   #forgetDeleted(): void {
     this.#lost.length = this.#lostBefore.ranges
     this.#unproven = this.#lostBefore.unproven
@@ -418,11 +479,15 @@ class Salvage {
       this.#unprovenOffsets.push({ first: this.#nextOffset, last: null })
   }
 
-  /** @param baseOffset of the batch that follows the damage */
+  /**
+   * Ends the open range of unproven offsets, if there is one.
+   * @param baseOffset the base offset of the batch that follows the damage
+   */
   #endUnproven(baseOffset: bigint): void {
     const open = this.#unprovenOffsets.at(-1)
     if (open?.last !== null) return
-    // Where no offset is missing, a range must have the batches on both sides to have the bytes between them.
+    // If no offset is missing, the range must include the batches on both sides, so that a dump of
+    // it covers the bytes between them.
     const range =
       open.first < baseOffset
         ? { first: open.first, last: baseOffset - 1n }
@@ -430,7 +495,10 @@ class Salvage {
     this.#unprovenOffsets.splice(-1, 1, range)
   }
 
-  /** The bytes to append: the batch's, with the leader epoch that the batches around it allow. */
+  /**
+   * Returns a copy of the batch's bytes, with its leader epoch corrected if the neighbouring
+   * batches contradict it.
+   */
   #bytesOf(batch: Batch, place: SourcePlace): Buffer {
     const bytes = Buffer.from(batch.buffer)
     const epoch = this.#check.correctEpoch(batch, place)
@@ -441,7 +509,10 @@ class Salvage {
     return bytes
   }
 
-  /** Why the engine refused it; undefined if it was accepted. */
+  /**
+   * Appends a batch to the new log. Returns the reason if the engine refuses it, and otherwise
+   * undefined.
+   */
   #append(batch: Batch, place: SourcePlace): string | undefined {
     const bytes = this.#bytesOf(batch, place)
     try {

@@ -1,3 +1,13 @@
+/**
+ * The source of a command: the logs that its paths, `--topic` and `--partition` select.
+ *
+ * Three terms recur. A path is named if the user gave it. A partition is chosen if it matches the
+ * topics and the partition number that the user asked for. The best replica of a partition is the
+ * one that is read when the log directories of a cluster are named (sources/locate/replicas.ts).
+ *
+ * A source also carries the command's notes, which are messages that do not affect the exit status,
+ * and its omissions, which are the parts of the source that the answer lacks (sources/omission.ts).
+ */
 import { dirname, resolve } from 'node:path'
 import { memoized } from '../../base/collections/memoized.ts'
 import { InvalidArgumentError, type KafkatsError, NotAPartitionError } from '../../base/errors.ts'
@@ -51,41 +61,58 @@ import { type Omission, omissionOf, Omissions, refuse } from '../omission.ts'
 import { type NodeLayout, nodeLookup } from '../../internal-topics/placement/node-layout.ts'
 import { asDirectoryOfLogs, freeLogsOf } from './free-logs.ts'
 
+/** The maximum number of topic names in a hint. */
 const MAX_LISTED = 10
 
-/** The topic to read, and the partition of it; all by default. */
+/** The topic and the partition number to read. All topics and partitions are read by default. */
 export interface TopicChoice {
   readonly topic?: string | undefined
-  /** In place of `topic`, for a caller that takes several topics. */
+  /** Several topics, as an alternative to `topic`. */
   readonly topics?: TopicSelection | undefined
   readonly partition?: number | undefined
 }
 
 export interface SourceOptions extends TopicChoice {
-  /** Unless a topic is chosen, a log directory stands for the topics of its users. */
+  /**
+   * Whether a log directory stands only for the users' topics, without Kafka's internal ones. It
+   * has no effect if a topic is chosen.
+   */
   readonly skipsInternal?: boolean | undefined
-  /** `logs` and `partitions` give every replica in the log directories of a cluster, and not only the best. */
+  /**
+   * Whether `logs` and `partitions` return every replica in the log directories of a cluster, and
+   * not only the best one.
+   */
   readonly allReplicas?: boolean | undefined
-  /** The topic or a path may name a partition whose directory is lost, for a caller that reports or rebuilds it. */
+  /**
+   * Whether the topic or a path may name a partition whose directory is lost, for a caller that
+   * reports or rebuilds it.
+   */
   readonly takesLost?: boolean | undefined
   /**
-   * A directory also stands for its logs that are not named like partitions. Each is a topic of its own name.
-   * With `apart` they are not among its partitions, for a caller that asks `freeLogsOf` itself.
+   * Whether a directory also stands for the logs in it that are not named like partitions. Each of
+   * those is a topic with the name of its directory. With `apart`, they are not added to the
+   * directory's partitions, for a caller that calls `freeLogsOf` itself.
    */
   readonly takesFreeLogs?: boolean | 'apart' | undefined
-  /** The topics that the caller chooses by itself. Like `topic`, they are taken even if the cluster has deleted them. */
+  /**
+   * The topics that the caller selects on its own. Like `topic`, they are included even if the
+   * cluster has deleted them.
+   */
   readonly namedTopics?: readonly string[] | undefined
   readonly onNote?: ((text: string) => void) | undefined
-  /** The list of the command, which all its sources share; a new one by default. */
+  /**
+   * The command's collection of omissions, which all its sources share. By default a new one is
+   * created.
+   */
   readonly omissions?: Omissions | undefined
 }
 
 /** The log of a partition, or one segment of it. */
 export interface NamedLog {
   readonly partition: PartitionPath
-  /** Base offset of the one segment; undefined for all. */
+  /** The base offset of the single segment, or undefined for the whole log. */
   readonly segment: bigint | undefined
-  /** Set if the segment is one log with other named files. */
+  /** Set if the segment forms one log with other named files (sources/locate/joined-log.ts). */
   readonly joined?: { readonly log: JoinedLog; readonly file: SegmentFile } | undefined
 }
 
@@ -93,25 +120,30 @@ interface NamedSegments extends JoinedFiles {
   readonly files: ReadonlyMap<FilePath, SegmentFile>
 }
 
-/** The topics that the options choose in either way; undefined for all. */
+/** Returns the topics that `topic` or `topics` chooses, or undefined if all topics are chosen. */
 export function chosenTopicsOf({ topic, topics }: TopicChoice): TopicSelection | undefined {
-  // A program without types may pass null for none.
+  // A JavaScript caller may pass null for no topic.
   return topics ?? (topic === undefined || topic === null ? undefined : new TopicSelection([topic]))
 }
 
 /**
- * What paths, a topic and a partition stand for on a file system. Every command and function that reads asks this class for its
- * nodes and partitions, and `openSource` makes one for paths that may lead into buckets and archives.
+ * Resolves paths, a topic and a partition number to the nodes, partitions and segments on a file
+ * system. Every command and function that reads gets them from this class. `openSource` creates a
+ * source for paths that may lead into buckets and archives.
  *
- * Of the log directories of a cluster, `logs`, `partitions` and the nodes give the best replica of each partition, and note the choice.
- * `named`, `chosen` and `chosenPaths` have all replicas, for those who check or change files.
+ * For the log directories of a cluster, `logs`, `partitions` and the nodes give the best replica of
+ * each partition, and emit notes on the choice. `named`, `chosen` and `chosenPaths` have all
+ * replicas, for commands that check or change files.
  *
- * Paths are resolved once, when they are first needed. That throws NotAPartitionError for a path that is nothing of Kafka's, and
- * InvalidArgumentError for a topic or a partition that is not there.
+ * Paths are resolved once, when they are first needed. That throws NotAPartitionError for a path
+ * that is not Kafka's data, and InvalidArgumentError for a topic or a partition that is not there.
  */
 export class Source implements TopicChoice {
   readonly fs: FileSystem
-  /** Undefined if all paths are those of the disk. */
+  /**
+   * The buckets, archives and streams behind the paths. Undefined if all paths are ordinary paths
+   * on the disk.
+   */
   readonly mounts: SourceMounts | undefined
   readonly paths: readonly string[]
   readonly topic: string | undefined
@@ -119,9 +151,11 @@ export class Source implements TopicChoice {
   readonly allReplicas: boolean
   /** The flags with which another command reaches the same buckets. */
   readonly remoteFlags: readonly string[] = []
-  /** What the answer from this source lacks. */
+  /** The parts of this source that the answer lacks. */
   readonly omissions: Omissions
-  /** What is closed with this source; undefined for a source that nobody closes. */
+  /**
+   * The resources that are closed with this source. Undefined for a source that is never closed.
+   */
   protected kept: { close(): void }[] | undefined
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
@@ -130,7 +164,10 @@ export class Source implements TopicChoice {
   readonly #namedTopics: SourceOptions['namedTopics']
   readonly #givenTopics: TopicSelection | undefined
   #topics: TopicSelection | undefined
-  /** Set if the paths have unfinished partitions of topics that were not chosen. */
+  /**
+   * Whether the paths have unfinished writes to topics that were not chosen, which were ignored
+   * when the paths were resolved.
+   */
   #hasOtherWork = false
   #named: readonly ResolvedPath[] | undefined
   #shownDirs: ReadonlyMap<string, string> | undefined
@@ -140,7 +177,7 @@ export class Source implements TopicChoice {
   #segments: NamedSegments | undefined
   readonly #noted = new Set<string>()
   #passedOver: readonly PassedOver[] | undefined
-  /** The absolute paths that a note has named. */
+  /** The absolute paths of the skipped entries that have already been reported. */
   readonly #notedPaths = new Set<string>()
 
   constructor(fs: FileSystem, paths: readonly string[], options: SourceOptions = {}) {
@@ -160,7 +197,8 @@ export class Source implements TopicChoice {
   }
 
   /**
-   * The chosen topics; undefined for all. Throws InvalidArgumentError for an invalid expression.
+   * The chosen topics, or undefined if all are chosen. Throws InvalidArgumentError for an invalid
+   * expression.
    */
   get topics(): TopicSelection | undefined {
     const given = this.#givenTopics
@@ -175,15 +213,22 @@ export class Source implements TopicChoice {
     partition === (this.partition ?? partition) &&
     (this.topics?.has(topic) ?? !(this.#skipsInternal && isKafkasOwn(topic)))
 
+  /**
+   * Whether the unfinished write that a journal records concerns only topics that are not chosen,
+   * so that it can be ignored.
+   */
   readonly #isOtherWork: OtherWork = (work) => {
     const [given, topics] = [this.#givenTopics, topicsOfWork(work)]
-    // A damaged list names no topic, and may be about any.
+    // A damaged journal names no topic, and may concern any of them.
     if (given?.hasExpressions !== false || topics.length === 0) return false
     if (topics.some((topic) => given.has(topic))) return false
     return (this.#hasOtherWork = true)
   }
 
-  /** What each path is, whatever topic is chosen. The log directories of a cluster take the place of their parent. */
+  /**
+   * The resolved paths, regardless of the chosen topics. A directory that contains the log
+   * directories of a cluster is replaced by them.
+   */
   get named(): readonly ResolvedPath[] {
     const resolveOne: typeof resolvePath = (path, fs, nodes = nodeLookup(fs)) => {
       try {
@@ -203,7 +248,10 @@ export class Source implements TopicChoice {
     ))
   }
 
-  /** The same without other topics: their paths are left out, and a log directory has only the chosen partitions. */
+  /**
+   * {@link named} restricted to the chosen topics: the paths of other topics are left out, and a
+   * log directory has only the chosen partitions.
+   */
   get chosen(): readonly ResolvedPath[] {
     if (this.topics === undefined && !this.#skipsInternal) return this.named
     this.#requireAmong(this.named.flatMap(partitionsAt))
@@ -214,21 +262,28 @@ export class Source implements TopicChoice {
     })
   }
 
-  /** For those who work on files: with a topic, its partition directories take the place of a log directory. */
+  /**
+   * The paths for a command that works on files. If topics are chosen, each log directory is
+   * replaced by their partition directories.
+   */
   get chosenTargets(): readonly ResolvedPath[] {
     if (this.topics === undefined) return this.named
     return this.chosen.flatMap((found) => (found.kind === 'data-root' ? found.partitions : found))
   }
 
-  /** The paths of {@link chosenTargets}. Without a topic they need not be valid. */
+  /**
+   * The display paths of {@link chosenTargets}. If no topic is chosen, they may include paths that
+   * cannot be resolved.
+   */
   get chosenPaths(): readonly string[] {
     if (this.topics === undefined && !this.#hasCluster()) return this.paths
     return this.chosenTargets.map(({ shown }) => shown)
   }
 
   /**
-   * {@link chosenTargets} without the log directories of a cluster that have no log, such as that of a new broker. If a path is not
-   * valid and no topic is chosen, all are left unresolved, for those who continue with the others.
+   * {@link chosenTargets} without the log directories of a cluster that have no log, such as that
+   * of a new broker. If a path is invalid and no topic is chosen, all paths are returned
+   * unresolved, so that the caller can report it and continue with the others.
    */
   get logTargets(): readonly (string | ResolvedPath)[] {
     if (this.topics !== undefined) return this.chosenTargets
@@ -243,13 +298,19 @@ export class Source implements TopicChoice {
     ))
   }
 
-  /** Undefined unless all paths are log directories of one cluster, and of several of its nodes. */
+  /**
+   * The cluster to which all paths belong. Undefined unless they are all log directories of one
+   * cluster, and of several of its nodes.
+   */
   get cluster(): ClusterPaths | undefined {
     const [first] = this.clusters
     return this.named.every((found) => this.clusterOf(found) === first) ? first : undefined
   }
 
-  /** The layout of the cluster of each log directory of {@link clusters}, by its absolute path. */
+  /**
+   * The layout of the cluster for each log directory of {@link clusters}, keyed by the directory's
+   * absolute path.
+   */
   get layouts(): ReadonlyMap<string, ClusterPaths['layout']> {
     return new Map(
       this.clusters.flatMap(({ roots, layout }) => roots.map(({ dir }) => [dir, layout])),
@@ -261,20 +322,29 @@ export class Source implements TopicChoice {
     return this.clusters.find(({ roots }) => roots.some(({ dir }) => dir === found.dir))
   }
 
-  /** The cluster among whose replicas a partition is chosen; undefined if it is taken as it is named. */
+  /**
+   * Returns the cluster among whose replicas a partition is chosen, or undefined if the partition
+   * is read exactly as it was named.
+   */
   choosingCluster({ dir }: PartitionPath): ClusterPaths | undefined {
     if (this.allReplicas || this.named.some((it) => it.kind === 'partition' && it.dir === dir))
       return undefined
     return this.clusters.find(({ roots }) => roots.some((each) => each.dir === dirname(dir)))
   }
 
-  /** The ranked replicas of each chosen partition of {@link clusters}. It notes nothing. */
+  /**
+   * Returns the ranked replicas of each chosen partition of {@link clusters}, without emitting
+   * notes on the choice.
+   */
   replicas(): readonly PartitionReplicas[] {
     this.#requireAmong(this.named.flatMap(partitionsAt))
     return this.clusters.flatMap((cluster) => this.#replicasIn(cluster))
   }
 
-  /** {@link chosen} with each partition of a cluster once: the best replica takes the place of the one that is named first. */
+  /**
+   * Returns {@link chosen} with each partition of a cluster only once. Its best replica takes the
+   * position of the replica that was named first.
+   */
   best(): readonly ResolvedPath[] {
     const { chosen, allReplicas } = this
     const keyOf = ({ dir, name }: PartitionPath): string => (allReplicas ? dir : name)
@@ -298,22 +368,30 @@ export class Source implements TopicChoice {
     return best
   }
 
-  /** Whether a list is named: several paths, a log directory, or without any path a cluster, however many partitions they have. */
+  /**
+   * Whether the paths stand for a list of partitions, even if that list turns out to have one
+   * element. That is so for several paths, for a log directory, and for a running cluster, which
+   * has no path, unless a single partition of a single topic is chosen in the last two.
+   */
   get isList(): boolean {
     if (this.paths.length > 1) return true
     const isOne = this.partition !== undefined && this.topics?.isSeveral !== true
     return !isOne && this.named.every(({ kind }) => kind === 'data-root')
   }
 
-  /** Worker threads open files on the disk, so they cannot help with a bucket, an archive or a deleted segment. */
+  /**
+   * Whether worker threads can read this source. They open files on the disk, so they cannot read a
+   * bucket, an archive or a deleted segment.
+   */
   get allowsThreads(): boolean {
     return this.mounts === undefined && !this.named.some(isDeletedSegment)
   }
 
   /**
-   * The chosen logs, those of each path in the order of topics and numbers. Several chosen topics
-   * come one after the other. A file must be the `.log` or `.log.deleted` of a segment. Reading a log
-   * fails if its topic is replaced after this call.
+   * Returns the chosen logs. Those of each path are sorted by topic and partition number, and
+   * several chosen topics come one after the other. A named file must be the `.log` or
+   * `.log.deleted` of a segment. Reading a log fails if its topic is deleted and created again
+   * after this call.
    */
   logs(): readonly NamedLog[] {
     const logs = this.best().flatMap((found): NamedLog[] =>
@@ -327,17 +405,22 @@ export class Source implements TopicChoice {
     if (!this.allReplicas) this.#noteOnce(namedReplicaNotes(distinct, this.named))
     if (this.topics?.isSeveral === true)
       logs.sort((a, b) => byTopic(a.partition.topic, b.partition.topic))
-    // The files of one directory keep sharing its path, and thus its listing.
+    // The result is memoized so that the files of one directory keep sharing one `PartitionPath`,
+    // and thus one listing.
     const identified = memoized(withTopicId)
     return logs.map((each) => ({ ...each, partition: identified(each.partition) }))
   }
 
-  /** {@link logs} for those who write or send a log in one piece: the files of one log are a partition that has only them. */
+  /**
+   * Like {@link logs}, for commands that write or send a log as a unit. The named files that form
+   * one log are returned as one partition that has only them.
+   */
   wholeLogs(): readonly NamedLog[] {
     const logs = Map.groupBy(this.logs(), (each) => each.joined?.log ?? each)
     return [...logs].flatMap(([log, files]) => {
       if (!(log instanceof JoinedLog)) return log
-      // A file without a place has no batch, but its damage must still be reported.
+      // A file that could not be placed in the log has no batch, but its damage must still be
+      // reported.
       const damaged = files.filter(
         ({ partition, joined }) =>
           joined !== undefined &&
@@ -348,14 +431,16 @@ export class Source implements TopicChoice {
     })
   }
 
-  /** The logs that several of the named files make up. */
+  /** Returns the logs that consist of several of the named files. */
   joinedLogs(): readonly JoinedLog[] {
     return [...new Set(this.#namedSegments().logs.values())]
   }
 
   /**
-   * The chosen partitions that have a log. A file stands for its whole partition, which is noted.
-   * @param options.joinsFiles the files of one log give one partition, and not one each
+   * Returns the chosen partitions that have a log. A named file stands for its whole partition, and
+   * a note says so.
+   * @param options.joinsFiles whether the files that form one log give a single partition, and not
+   * one partition each
    */
   partitions({ joinsFiles = false } = {}): readonly PartitionPath[] {
     const taken = new Set<JoinedLog>()
@@ -379,7 +464,10 @@ export class Source implements TopicChoice {
     return partitions
   }
 
-  /** The one node whose log directories are named, or a cluster as one node, with all its partitions. Throws InvalidArgumentError for other paths. */
+  /**
+   * Returns the one node whose log directories are named, with all its partitions. A cluster is
+   * presented as one node. Throws InvalidArgumentError for any other paths.
+   */
   node(): NodePaths {
     const { cluster } = this
     if (cluster === undefined) {
@@ -390,19 +478,27 @@ export class Source implements TopicChoice {
     return (this.#node ??= cluster.asNode(this.#takenOf(cluster, cluster.replicas())))
   }
 
-  /** Throws InvalidArgumentError for several nodes, for those who would change or serve only some of the replicas. */
+  /**
+   * Throws InvalidArgumentError if several nodes of a cluster are named. It protects commands that
+   * would change or serve only some of the replicas.
+   */
   requireOneNode(): void {
     if (this.clusters.length > 0) nodeOf(this.named, this.fs)
   }
 
-  /** What else the user can do about damage in a replica that was chosen; undefined for any other error. */
+  /**
+   * Words a hint on how other replicas can help with an error in a chosen replica. Returns
+   * undefined for an error in any other file.
+   */
   replicaHint({ file }: KafkatsError): string | undefined {
     if (file === undefined || this.allReplicas) return undefined
     const found = this.#clusters?.flatMap((cluster) => cluster.replicasAround(file) ?? [])[0]
     return found && otherReplicasHint(found, this.mounts === undefined)
   }
 
-  /** The same paths with other options. They are not resolved again. */
+  /**
+   * Returns a source with the same paths and other options. It reuses the resolved paths if it can.
+   */
   with(options: SourceOptions): Source {
     const { fs, paths, topic, partition, allReplicas } = this
     const own = {
@@ -417,14 +513,15 @@ export class Source implements TopicChoice {
     }
     const other = new Source(fs, paths, { ...own, ...options })
     const { named } = this
-    // The other one may choose those topics.
+    // The new source may choose the topics whose unfinished writes were ignored here, so it must
+    // then resolve the paths itself.
     if (!this.#hasOtherWork) other.#named = named
     other.kept = this.kept
     other.#clusters = this.clusters
     return other
   }
 
-  /** Other paths with the same options. */
+  /** Returns a source with other paths, and the same choice of topics, notes and omissions. */
   withPaths(paths: readonly string[]): Source {
     const { fs, topic, partition, allReplicas, omissions } = this
     const [topics, onNote] = [this.#severalTopics, this.#onNote]
@@ -439,12 +536,15 @@ export class Source implements TopicChoice {
     return { node: this.node().node, roots: [...roots.values()] }
   }
 
-  /** A path, or a sentence that names paths, as the user would write them. */
+  /** Converts a path, or a sentence that contains paths, to the form that the user would write. */
   shown(text: string): string {
     return shownOn(this.fs, text)
   }
 
-  /** The directory of a named partition as the user wrote it. Any other path stays as it is. */
+  /**
+   * Returns the directory of a named partition as the user wrote it. Any other path is returned
+   * unchanged.
+   */
   protected shownDir(dir: string): string {
     if (this.#named === undefined) return dir
     this.#shownDirs ??= new Map(this.#named.flatMap(partitionsAt).map((it) => [it.dir, it.shown]))
@@ -455,7 +555,10 @@ export class Source implements TopicChoice {
     this.#onNote?.(this.shown(text))
   }
 
-  /** Notes that a file was named, and its whole partition is taken. */
+  /**
+   * Emits a note that the command works on a whole partition, although the user named only one of
+   * its files.
+   */
   noteWhole(partition: PartitionPath): void {
     const { shown } = partition
     const text = `this command works on the whole partition ${shown}, and not on one of its files`
@@ -464,14 +567,17 @@ export class Source implements TopicChoice {
     this.#notePassedOver(findPassedOver(this, [partition]))
   }
 
-  /** What looks like a log in the named directories, and is not read with them. */
+  /**
+   * The files and directories inside the named directories that look like logs, but are not read
+   * (sources/locate/passed-over.ts).
+   */
   get passedOver(): readonly PassedOver[] {
     return (this.#passedOver ??= findPassedOver(this, this.wholePartitions()))
   }
 
   /**
-   * Notes what looks like a log in the named directories and is not read, and what is guessed about which files are one log.
-   * @param options.except the paths that the caller names by itself
+   * Emits the notes on {@link skippedEntries}, and on guesses about which files form one log.
+   * @param options.except the paths that the caller reports on its own
    */
   notePassedOver({
     command,
@@ -481,7 +587,7 @@ export class Source implements TopicChoice {
     readonly except?: readonly string[]
   } = {}): void {
     if (this.#onNote === undefined) return
-    // The links of an archive have had their note when it was opened.
+    // The links in an archive were already reported when it was opened.
     for (const path of [...except, ...(this.mounts?.links ?? [])])
       this.#notedPaths.add(resolve(path))
     this.#notePassedOver(this.passedOver, command)
@@ -497,7 +603,10 @@ export class Source implements TopicChoice {
     return lostLogErrors(this, isWanted).map((error) => omissionOf(error, 'lost'))
   }
 
-  /** Opens something that stays open as long as the source; undefined if the source is not one that gets closed. */
+  /**
+   * Opens a resource that stays open until the source is closed. If this source is never closed,
+   * nothing is opened and undefined is returned.
+   */
   keep<T extends { close(): void }>(open: () => T): T | undefined {
     if (this.kept === undefined) return undefined
     const opened = open()
@@ -505,13 +614,19 @@ export class Source implements TopicChoice {
     return opened
   }
 
-  /** Returns the omissions that are not reported yet. The caller makes them its exit status or its rejection. */
+  /**
+   * Closes the kept resources, and returns the omissions that have not been reported. The caller
+   * must turn them into its exit status or its rejection.
+   */
   close(): readonly Omission[] {
     for (const each of this.kept?.splice(0) ?? []) each.close()
     return this.omissions.take()
   }
 
-  /** A layout for each cluster, and for each other node, whose log directories are named. */
+  /**
+   * Returns one layout for each named cluster, and one for each named node that is in no such
+   * cluster.
+   */
   nodeLayouts(): readonly NodeLayout[] {
     const roots = this.named.filter((found) => found.kind === 'data-root')
     const alone = roots.filter((root) => this.clusterOf(root) === undefined)
@@ -520,12 +635,18 @@ export class Source implements TopicChoice {
       .concat(this.clusters.map(({ layout }) => layout))
   }
 
-  /** The partitions whose records an output may have, with all their replicas. It is no more readable than they are. */
+  /**
+   * Returns the partitions whose records an output may contain, with all their replicas. The
+   * output's permissions must not allow more readers than theirs do.
+   */
   origins(): readonly PartitionPath[] {
     return this.named.flatMap((found) => this.#chosenAt(found))
   }
 
-  /** The chosen partitions that are named as a whole, with all their replicas. */
+  /**
+   * Returns the chosen partitions that are named as a whole and not by one of their files, with all
+   * their replicas.
+   */
   wholePartitions(): readonly PartitionPath[] {
     return this.named
       .filter(({ kind }) => kind !== 'file')
@@ -553,7 +674,10 @@ export class Source implements TopicChoice {
     return this.#segments
   }
 
-  /** Undefined for a file that is joined to no other. */
+  /**
+   * Returns the log that a named file forms with others, or undefined if it is joined to no other
+   * file.
+   */
   #joinedAt(found: FilePath): NamedLog | undefined {
     const { files, logs } = this.#namedSegments()
     const file = files.get(found)
@@ -561,7 +685,10 @@ export class Source implements TopicChoice {
     return file && log && { ...file, joined: { log, file } }
   }
 
-  /** Those who work on files report a bad path themselves, and continue with the others. */
+  /**
+   * An invalid path is ignored here, because commands that work on files report it themselves and
+   * continue with the other paths.
+   */
   #hasCluster(): boolean {
     return bestEffort(() => this.clusters.length > 0) === true
   }
@@ -597,6 +724,10 @@ export class Source implements TopicChoice {
     )
   }
 
+  /**
+   * Whether a partition is left out because its topic was deleted and the user has not named that
+   * topic.
+   */
   #leavesOut(cluster: ClusterPaths, found: PartitionReplicas): boolean {
     const { topic } = found
     const isNamed =
@@ -625,7 +756,10 @@ export class Source implements TopicChoice {
     for (const text of texts) this.note(text)
   }
 
-  /** Throws unless each name and each expression finds something, and some log can be read. */
+  /**
+   * Throws unless every chosen topic name and expression matches one of the partitions in `found`.
+   * A topic whose logs are lost is accepted as long as some other log can be read.
+   */
   #requireAmong(found: readonly TopicPartition[]): void {
     const { topics, partition } = this
     if (topics === undefined) return
@@ -644,7 +778,8 @@ export class Source implements TopicChoice {
     if (present.size > 0) return
     const [lost, ...others] = this.lostLogs()
     if (lost !== undefined) {
-      // It ends the command, and is not reported a second time.
+      // The first loss is thrown and ends the command, so the pending ones are discarded to avoid
+      // reporting it twice.
       this.omissions.take('lost')
       if (topics.isSeveral) others.forEach(this.omissions.add)
       refuse(lost)
@@ -652,7 +787,10 @@ export class Source implements TopicChoice {
     requireChosen({ topic: known.find(this.chooses)?.topic, partition }, found, where)
   }
 
-  /** Notes a named metadata log that is left out. Throws if no log is left, unless one is lost. */
+  /**
+   * Emits a note if a named metadata log is left out as internal. Throws if no log remains, unless
+   * one is lost.
+   */
   #reportInternal(logs: readonly NamedLog[]): void {
     if (logs.length === 0 && this.lostLogs().length === 0) {
       const internal = this.named.flatMap(partitionsAt).find(({ topic }) => isKafkasOwn(topic))
@@ -664,12 +802,18 @@ export class Source implements TopicChoice {
     this.#noteOnce([`the metadata log is left out; --topic ${METADATA_TOPIC} reads it`])
   }
 
-  /** The metadata log has the brokers' passwords, and a shell's `data/*-0` names it among the others. */
+  /**
+   * Whether a named metadata log is left out. It contains the brokers' passwords, and a shell's
+   * `data/*-0` names it among the other partitions, so it is read only if nothing else is named.
+   */
   get #skipsMetadataLog(): boolean {
     return this.#skipsInternal && !this.named.every(isOfMetadataLog)
   }
 
-  /** The partitions that an expression can match, also those that only the metadata log has. */
+  /**
+   * Returns the partitions that an expression can match, including those that exist only in the
+   * metadata log.
+   */
   #known(): readonly TopicPartition[] {
     return (this.#knownPartitions ??= [
       ...this.named.filter(isOfTopic).flatMap(partitionsAt),
@@ -677,7 +821,7 @@ export class Source implements TopicChoice {
     ])
   }
 
-  /** The option `topics`. */
+  /** The value of the option `topics`, to pass on to a derived source. */
   get #severalTopics(): TopicSelection | undefined {
     return this.topic === undefined ? this.#givenTopics : undefined
   }
@@ -704,8 +848,9 @@ export function isChosen(
 }
 
 /**
- * Throws InvalidArgumentError if a chosen topic or partition is not among those that were found.
- * @param where what was searched, for the message
+ * Throws InvalidArgumentError if a chosen topic or partition is not among the partitions in
+ * `found`.
+ * @param where the place that was searched, for the message
  */
 export function requireChosen(
   choice: TopicChoice,
@@ -750,13 +895,18 @@ function requireTopic(
   })
 }
 
+/**
+ * Returns the partitions at a resolved path: the current ones of a log directory, the partition
+ * itself, or the partition of a file.
+ */
 export function partitionsAt(found: ResolvedPath): readonly PartitionPath[] {
   if (found.kind === 'data-root') return currentPartitions(found)
   return [found.kind === 'file' ? found.partition : found]
 }
 
 /**
- * `data/*` also has files and directories of no topic, which an expression must not take for one.
+ * Whether a path can belong to a topic. A shell's `data/*` also names other files and directories,
+ * which a topic expression must not match.
  */
 function isOfTopic(found: ResolvedPath): boolean {
   if (found.kind === 'file') return isSegment(found) && found.partition.partition >= 0
@@ -785,7 +935,10 @@ function withFreeLogs(root: DataRootPath, named: readonly ResolvedPath[]): DataR
   return { ...root, partitions: [...root.partitions, ...free], otherNames }
 }
 
-/** Only a partition that is named by itself must have a log. */
+/**
+ * Returns the partitions at a path that have a log. A partition that is named directly must have
+ * one, or NotAPartitionError is thrown.
+ */
 function withLogs(found: PartitionPath | DataRootPath): readonly PartitionPath[] {
   if (found.kind === 'partition') return [needLog(found)]
   return currentPartitions(found).filter(({ hasLog }) => hasLog)

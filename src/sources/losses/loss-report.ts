@@ -1,3 +1,8 @@
+/**
+ * Reports the offsets and whole logs that a source has lost. A proven loss becomes an omission,
+ * which is a part of the source that the answer lacks and which fails the command
+ * (sources/omission.ts). A possible loss becomes a note.
+ */
 import { highest } from '../../base/collections/highest.ts'
 import { CorruptBatchError, type KafkatsError } from '../../base/errors.ts'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -28,7 +33,10 @@ const MAX_LOST_LOG_ERRORS = 8
 
 type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
-/** Reports the offsets that a log lacks, by default in all of it. */
+/**
+ * Finds and reports the offsets that a log lacks.
+ * @param ask selects the absences to report. By default, those of the whole log are reported.
+ */
 export function reportMissing(
   omissions: Omissions,
   partition: PartitionPath,
@@ -44,7 +52,9 @@ export function reportMissing(
   reportAbsences(omissions, partition, readOrOmit(omissions.add, judge) ?? [])
 }
 
-/** Offsets that are proven to be lost are an omission, and those that are only possibly lost get a note. */
+/**
+ * Reports the absences of a partition: proven losses as omissions, and possible losses as notes.
+ */
 export function reportAbsences(
   { add, onNote }: Omissions,
   partition: PartitionPath,
@@ -56,11 +66,14 @@ export function reportAbsences(
   }
 }
 
-/** The offsets of a partition whose whole log is gone. */
+/** A partition whose whole log is gone, with the offsets that it had. */
 export interface LostLog {
   readonly path: PartitionPath
   readonly absence: Absence
-  /** The replica cannot become the leader, and its broker fetches it again. */
+  /**
+   * Whether the replica was out of sync and others exist. It cannot become the leader, and its
+   * broker fetches the records again.
+   */
   readonly isOutOfSync?: boolean
 }
 
@@ -81,10 +94,14 @@ export function lostLogErrors(source: Named, isWanted: PartitionFilter): Kafkats
   return [summary, ...all.filter(({ absence }) => absence.gzipped !== undefined).map(errorOf)]
 }
 
-/** The wanted partitions whose whole log is lost, as far as the replica that is read instead lacks their offsets. */
+/**
+ * Returns the wanted partitions whose whole log is lost. In a cluster, only the offsets count that
+ * the replica which is read instead lacks too.
+ */
 export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
   const { fs, named, allReplicas } = source
-  // Each node's own metadata log is read only if a replica is absent.
+  // Clusters that have all their replicas are skipped, so that each node's own metadata log is read
+  // only if a replica is absent.
   const whole = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
   const clusters = source.clusters.filter((each) => !whole.includes(each))
   const isIn = (some: readonly ClusterPaths[], found: ResolvedPath): boolean =>
@@ -112,7 +129,10 @@ export function lostLogs(source: Named, isWanted: PartitionFilter): LostLog[] {
   ]
 }
 
-/** Without a metadata log, the directory that is left says that the partition belongs here. */
+/**
+ * Returns the partitions that have a directory but no segment, in a log directory without a
+ * metadata log. The remaining directory is then the only proof that the partition belongs here.
+ */
 function emptiedWithoutMetadata(root: DataRootPath, isWanted: PartitionFilter): LostLog[] {
   return currentPartitions(root)
     .filter((path) => isWanted(path) && !path.hasLog && root.node.metadata.found === undefined)

@@ -1,4 +1,7 @@
-/** What the engine does with any {@link FileSystem} in more than one call. */
+/**
+ * File operations that take several calls of a {@link FileSystem}, such as an atomic replacement or
+ * a durable copy.
+ */
 import { dirname, resolve } from 'node:path'
 import { closeAfter } from '../../base/close-after.ts'
 import { StorageIoError } from '../../base/errors.ts'
@@ -12,11 +15,13 @@ import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 const COPY_BYTES = 1024 * 1024
 
 /**
- * Replaces a small file so that a crash leaves the old content or the new, never a mixture: writes `<path>.tmp`,
- * makes it durable, renames it over the target and makes the directory durable.
- * A failure before the rename leaves the target as it was, and perhaps a `.tmp` file, which loaders ignore.
+ * Replaces a small file so that a crash leaves the old content or the new, never a mixture. It
+ * writes `<path>.tmp`, syncs it, renames it over the target and syncs the directory. A failure
+ * before the rename leaves the target as it was, and perhaps a `.tmp` file, which loaders ignore.
  *
  * Kafka: server/common/CheckpointFile.java
+ *
+ * @param paddedSize the size up to which the file is extended with zeros
  */
 export function replaceFile(
   fileSystem: FileSystem,
@@ -36,10 +41,11 @@ export function replaceFile(
 }
 
 /**
- * {@link replaceFile}, while which other threads wait for the disk.
- * @param pieces each is written in a turn of its own
- * @param isWanted asked before the file takes its place
- * @returns false if it was not wanted any more
+ * Works as {@link replaceFile}, but syncs in other threads, so that the event loop does not wait
+ * for the disk.
+ * @param pieces the contents. Each piece is written in its own turn of the event loop.
+ * @param isWanted is called right before the rename, and cancels the replacement by returning false
+ * @returns false if the replacement was cancelled
  */
 export async function replaceFileAside(
   fileSystem: FileSystem,
@@ -60,7 +66,8 @@ export async function replaceFileAside(
     await syncAside(file)
   })
   if (!isWanted()) return false
-  // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync.
+  // The old file is kept open and then closed in the background. The disk frees its blocks with its
+  // last descriptor, which may take as long as a sync.
   const isHeld = file.closeAside !== undefined && renamesOpenFiles()
   const old = isHeld ? tryOpen(fileSystem, path) : undefined
   try {
@@ -72,7 +79,10 @@ export async function replaceFileAside(
   return true
 }
 
-/** Writes all bytes of the file at `path` into an open one, which may be of another file system. */
+/**
+ * Writes all bytes of the file at `path` into `target` at `position`. The target may belong to
+ * another file system.
+ */
 export function copyInto(fs: FileSystem, path: string, target: OpenFile, position: number): void {
   closeAfter(fs.open(path, 'read'), (source) => {
     const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, source.size() + 1))
@@ -96,7 +106,10 @@ export function copyAndSync(fs: FileSystem, from: string, to: string, target = f
   })
 }
 
-/** Makes a file durable although an earlier sync of it may have failed. */
+/**
+ * Rewrites and syncs a file, which makes it durable even if an earlier sync of it has failed
+ * (storage/files/file-syncs.ts).
+ */
 export function writeFileAgain(fs: FileSystem, path: string): void {
   closeAfter(fs.open(path, 'read-write'), (file) => {
     file.writeAgain?.(0)
@@ -104,7 +117,10 @@ export function writeFileAgain(fs: FileSystem, path: string): void {
   })
 }
 
-/** Creates a directory and those above it that are missing, so that all their names outlive a power loss. */
+/**
+ * Creates a directory and its missing parents, and syncs them so that all their names survive a
+ * power loss.
+ */
 export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void {
   const parents: string[] = []
   for (
@@ -123,11 +139,12 @@ export function makeDurableDirectory(fileSystem: FileSystem, dir: string): void 
       if (!isPermissionDenied(error)) failures.push(error)
     }
   }
-  // The other parents are synced first, because the next run finds the directories and syncs none.
+  // A failure is thrown only after the other parents were synced, because the next run will find
+  // the directories and sync none of them.
   if (failures.length > 0) throw failures[0]
 }
 
-/** For reading; undefined if that fails. */
+/** Opens a file for reading. Returns undefined if that fails. */
 export function tryOpen(fileSystem: FileSystem, path: string): OpenFile | undefined {
   try {
     return fileSystem.open(path, 'read')
@@ -137,20 +154,25 @@ export function tryOpen(fileSystem: FileSystem, path: string): OpenFile | undefi
   }
 }
 
-/** Syncs a file, in another thread if it can. */
+/** Syncs a file in another thread, or synchronously if the file does not support that. */
 export async function syncAside(file: OpenFile): Promise<void> {
   if (file.syncAhead === undefined) file.sync()
   else await file.syncAhead()
 }
 
-/** Syncs a directory, in another thread if the file system can. */
+/**
+ * Syncs a directory in another thread, or synchronously if the file system does not support that.
+ */
 export async function syncFolderAside(fileSystem: FileSystem, dir: string): Promise<void> {
   const synced = fileSystem.syncDirectoryAside?.(dir)
   if (synced === undefined) fileSystem.syncDirectory(dir)
   await synced
 }
 
-/** Gives a file or directory the time of its last change again. Only its owner may: for others the time stays new. */
+/**
+ * Restores the modification time of a file or directory. Only its owner may do that, so a failure
+ * is ignored.
+ */
 export function restoreModified(fileSystem: FileSystem, path: string, mtimeMs: number): void {
   tryChange(() => fileSystem.setModified(path, mtimeMs))
 }
@@ -170,7 +192,10 @@ export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffe
   })
 }
 
-/** {@link FileSystem.entries} of any file system. */
+/**
+ * Works as {@link FileSystem.entries} on any file system. If the kinds of the entries are unknown,
+ * all are `other`.
+ */
 export function entriesOf(fs: FileSystem, dir: string): FolderEntries {
   return fs.entries?.(dir) ?? new Map(fs.list(dir).map((name) => [name, 'other']))
 }

@@ -1,4 +1,12 @@
-/** Who may use a new file or directory. The broker often runs as another user than the operator who repairs its log. */
+/**
+ * Decides the owner, group and mode of the files and directories that kafkats creates. There are
+ * two concerns:
+ *
+ * - A new file in a log must be usable by the broker, which often runs as another user than the
+ *   operator who repairs the log ({@link inheritPermissions}).
+ * - A copy, export or backup must not be readable by users who cannot read the original records
+ *   ({@link SourceReaders}, {@link limitPermissions}).
+ */
 import * as fs from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { ifIntact } from '../../base/machine-failure.ts'
@@ -17,7 +25,7 @@ import {
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants
 
-/** A file with such a name is renamed over the one without the suffix. */
+/** Matches the name of a file that will be renamed over the file without the suffix. */
 const REPLACING = /\.(?:cleaned|swap|tmp)$/
 const SET_GROUP_ID = 0o2000
 const FILES_OF_A_LOG_DIRECTORY = ['recovery-point-offset-checkpoint', 'meta.properties']
@@ -28,13 +36,14 @@ const withoutInheritance = new Set<string>()
 export interface Permissions {
   readonly uid: number
   readonly gid: number
-  /** Undefined leaves it to the umask. */
+  /** The mode bits. If they are undefined, the umask decides. */
   readonly mode?: number | undefined
 }
 
 /**
- * Gives what was just created the owner, group and mode of the file that it replaces, or else those of its neighbours in the
- * partition or log directory. Elsewhere it is {@link leaveToFolderOwner}.
+ * Gives a new file or directory the owner, group and mode of the file that it replaces, or else
+ * those of its neighbours in the partition or log directory. In any other directory it works as
+ * {@link leaveToDirOwner}.
  */
 export function inheritPermissions(path: string, kind: 'file' | 'directory'): void {
   if (withoutInheritance.has(dirname(kind === 'file' ? dirname(path) : path))) return
@@ -60,14 +69,20 @@ export function skipInheritance(holder: string): () => void {
   return () => withoutInheritance.delete(holder)
 }
 
-/** Gives what root has just created to the owner and group of the directory that it is in. Does nothing for other users. */
+/**
+ * If this process runs as root, gives a new file or directory to the owner and group of the
+ * directory that it is in. Does nothing for other users.
+ */
 export function leaveToFolderOwner(path: string): void {
   if (process.getuid?.() !== 0) return
   const { uid, gid } = fs.statSync(dirname(path))
   if (uid !== 0) apply(path, { uid, gid })
 }
 
-/** Gives an open file these permissions as far as this user may. If it stays in another group, that gets no more than everybody. */
+/**
+ * Gives an open file these permissions as far as this user may. If the file stays in another group,
+ * that group gets no more rights than all other users.
+ */
 export function setPermissions(
   fd: number,
   { uid, gid, mode }: Permissions & { readonly mode: number },
@@ -77,37 +92,52 @@ export function setPermissions(
 }
 
 /**
- * Closes a new file or directory of a backup to all who cannot read the original, for example because a directory above the log keeps
- * them out. Does nothing unless both are on the disk.
+ * Makes a new file or directory of a backup unreadable for all who cannot read the original, for
+ * example because a directory above the log keeps them out. Does nothing unless both are on the
+ * disk.
  */
 export function limitPermissions(path: string, { original }: { readonly original: string }): void {
   ifAllowed(() => {
     const like = fs.statSync(original)
     withFile(path, (fd) => {
       const own = fs.fstatSync(fd)
-      // A closed directory protects its files, which keep their modes for a restore.
+      // Only a directory is restricted for the directories above the original. It protects its
+      // files, which keep their modes for a restore.
       const allowed = like.mode & (own.isDirectory() ? passedBits(original, path, like.gid) : 0o777)
       const mode = own.mode & (allowed | 0o7700)
-      // A private backup goes to the owner of the log, who must be able to restore it.
+      // A backup that is not world-readable goes to the owner of the log, who must be able to
+      // restore it.
       const { uid, gid } = (allowed & 0o004) === 0 ? like : own
       setPermissions(fd, { uid, gid, mode })
     })
   })
 }
 
-/** A partition whose records are copied. It may be in an archive, in tiered storage or made of renamed files. */
+/**
+ * A partition whose records are copied. It may be in an archive, in tiered storage or made of
+ * standalone files.
+ */
 export interface Origin {
   readonly fs: FileSystem
   readonly dir: string
 }
 
-/** Who can read all files of some partitions. Whatever gets their records is closed to everybody else, and keeps its owner. */
+/**
+ * The users who can read all files of some source partitions. A copy of their records is made
+ * unreadable for everybody else, and keeps its owner.
+ */
 export class Readers {
-  /** The groups that can read one file or another, where not everybody can. Undefined stands for no group. */
+  /**
+   * For each source file that is not world-readable, the group that can read it, or undefined if no
+   * group can. The set is empty if everybody can read all files.
+   */
   readonly #groups = new Set<number | undefined>()
   readonly #place: string
 
-  /** @param place the copy, in an existing directory. The directories above both it and an origin protect the two alike. */
+  /**
+   * @param place the path of the copy, in an existing directory. Directories above both the copy
+   * and a source protect the two alike, and are ignored.
+   */
   constructor(origins: readonly Origin[], place: string) {
     this.#place = place
     for (const [dir, files] of Map.groupBy(new Set(origins.flatMap(originalsOf)), dirname)) {
@@ -129,7 +159,10 @@ export class Readers {
     }
   }
 
-  /** The mode to create the copy with, if it is a file. A later change would not keep out a user who has opened it meanwhile. */
+  /**
+   * The mode with which to create the copy, if it is a file. Changing the mode later would not keep
+   * out a user who has opened the file meanwhile.
+   */
   get fileMode(): number {
     if (this.#groups.size === 0) return 0o666
     const folder = fs.statSync(dirname(this.#place))
@@ -137,12 +170,16 @@ export class Readers {
     return this.#includes(isInherited ? folder.gid : process.getegid?.()) ? 0o660 : 0o600
   }
 
-  /** Closes an open file or directory. @param keepsGroup its group keeps its rights, because a broker depends on it */
+  /**
+   * Removes the rights of users who cannot read the sources from an open file or directory.
+   * @param keepsGroup whether its group keeps its rights in any case, because a broker depends on
+   * them
+   */
   limit(fd: number, keepsGroup = false): void {
     if (this.#groups.size === 0) return
     ifAllowed(() => {
       const own = fs.fstatSync(fd)
-      // A hard link is the original itself.
+      // A hard link is the original itself, whose mode must not change.
       if (own.isFile() && own.nlink > 1) return
       fs.fchmodSync(fd, own.mode & (keepsGroup || this.#includes(own.gid) ? 0o7770 : 0o7700))
     })
@@ -153,7 +190,7 @@ export class Readers {
     if (this.#groups.size > 0) ifAllowed(() => withFile(path, (fd) => this.limit(fd, keepsGroup)))
   }
 
-  /** Closes a directory and the files in it, as {@link limit} does. */
+  /** Applies {@link limit} to a directory and the files in it. */
   limitDirectory(dir: string, keepsGroup = false): void {
     if (this.#groups.size === 0) return
     ifAllowed(() => {
@@ -163,17 +200,21 @@ export class Readers {
     })
   }
 
+  /** Whether the members of a group can read all source files. */
   #includes(gid: number | undefined): boolean {
     return gid !== undefined && this.#groups.size === 1 && this.#groups.has(gid)
   }
 }
 
-/** The files on the disk that one needs to read the records of a partition. */
+/**
+ * Returns the files on the disk that a user must be able to read to get the records of a partition.
+ */
 function originalsOf({ fs: source, dir }: Origin): string[] {
   const { archive, isOverNetwork: isRemote, keyFiles: keys = [] } = originOf(source, dir)
   if (archive !== undefined) return [archive, ...keys]
   let names: readonly string[] = []
-  // A bucket has no modes, so it is not asked. A broker may have deleted the directory meanwhile, which the copy reports.
+  // A bucket has no modes, so only the local directory is listed. A broker may have deleted the
+  // directory meanwhile, which the copy itself reports.
   ifAllowed(
     () => (names = isRemote ? fs.readdirSync(dir) : (ifIntact(() => source.list(dir)) ?? [])),
   )
@@ -189,7 +230,10 @@ function originalsOf({ fs: source, dir }: Origin): string[] {
   return [...files, ...keys]
 }
 
-/** The mode bits of those who can pass `original` and the directories above it, except those that are above `copy` too. */
+/**
+ * Returns a mask without the group's or the other users' bits if they cannot search `original` or a
+ * directory above it. Directories that are above `copy` too are ignored.
+ */
 function passedBits(original: string, copy: string, gid: number): number {
   const place = join(fs.realpathSync(dirname(copy)), basename(copy))
   let bits = 0o777
@@ -206,7 +250,7 @@ function passedBits(original: string, copy: string, gid: number): number {
   return bits
 }
 
-/** Leaves the group only what everybody may do. */
+/** Reduces the group's rights in a mode to those that all other users have. */
 function withoutGroupRights(mode: number): number {
   return mode & (~0o070 | ((mode & 0o007) << 3))
 }
@@ -215,7 +259,9 @@ function ofFile(path: string): Permissions | undefined {
   const dir = dirname(path)
   const suffix = [REPLACING, UNSHARED_DRAFT_END].find((each) => each.test(path))
   const replaced = suffix && fileAt(path.replace(suffix, ''))
-  // The directory above is the log directory of a new partition, or the partition of a backup.
+  // The file takes after the one that it replaces, its segment, a neighbour, or a file one
+  // directory up. That directory is the log directory of a new partition, or the partition of a
+  // backup.
   const like = replaced ?? logOf(path) ?? fileIn(dir, path) ?? fileIn(parentOf(dir), path)
   if (like === undefined) return undefined
   const folder = fs.statSync(dir)
@@ -224,7 +270,10 @@ function ofFile(path: string): Permissions | undefined {
   return { uid, gid, mode: (like.mode & 0o777) | 0o600 }
 }
 
-/** The log of the segment that an index or a snapshot belongs to, which is found without listing its partition. */
+/**
+ * Returns the status of the `.log` file that an index or a snapshot belongs to, which is found
+ * without listing the partition.
+ */
 function logOf(path: string): fs.Stats | undefined {
   const dir = dirname(path)
   const { kind, baseOffset } = parseFileName(basename(path)) ?? {}
@@ -232,7 +281,10 @@ function logOf(path: string): fs.Stats | undefined {
   return parsePartitionFolder(basename(dir)) && fileAt(join(dir, logFileName(baseOffset)))
 }
 
-/** A staged partition gets the permissions of the directory in which it will get its name. */
+/**
+ * Returns the parent directory whose permissions apply. For a partition that is staged in
+ * `kafkats-unfinished`, that is the directory into which it will be moved.
+ */
 function parentOf(path: string): string {
   const dir = dirname(path)
   return basename(dir) === UNFINISHED_NAME ? dirname(dir) : dir
@@ -245,7 +297,10 @@ function ofDirectory(path: string): Permissions | undefined {
   return { uid, gid, mode: (mode & 0o2777) | 0o700 }
 }
 
-/** A checkpoint of a log directory, or a segment of a partition; undefined in any other directory. */
+/**
+ * Returns the status of a file that a new one can take after: a checkpoint in a log directory, or a
+ * segment in a partition. Returns undefined in any other directory.
+ */
 function fileIn(dir: string, except: string): fs.Stats | undefined {
   for (const name of FILES_OF_A_LOG_DIRECTORY) {
     const found = join(dir, name) === except ? undefined : fileAt(join(dir, name))
@@ -253,7 +308,8 @@ function fileIn(dir: string, except: string): fs.Stats | undefined {
   }
   const isNamed = parsePartitionFolder(basename(dir)) !== undefined
   if (!isNamed && fileAt(join(dir, LEADER_EPOCH_CHECKPOINT_NAME)) === undefined) return undefined
-  // A partition may have thousands of files, and one of the first few is a segment.
+  // The directory is read entry by entry, because a partition may have thousands of files, and one
+  // of the first few is a segment.
   const entries = fs.opendirSync(dir)
   try {
     for (let entry = entries.readSync(); entry !== null; entry = entries.readSync()) {
@@ -280,7 +336,10 @@ function apply(path: string, wanted: Permissions): void {
   })
 }
 
-/** @returns the file as it was before */
+/**
+ * Changes the owner and group of an open file as far as this user may, and returns its previous
+ * status.
+ */
 function setOwner(fd: number, { uid, gid }: Permissions): fs.Stats {
   const own = fs.fstatSync(fd)
   // Only root can give a file away, but everybody can choose among their groups.
@@ -290,7 +349,8 @@ function setOwner(fd: number, { uid, gid }: Permissions): fs.Stats {
 }
 
 function withFile(path: string, change: (fd: number) => void): void {
-  // The owner of the directory can put a link in its place meanwhile, and must not get what that leads to.
+  // No link is followed. The owner of the directory could put one in the file's place meanwhile,
+  // and must not get the link's target.
   const fd = fs.openSync(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
   try {
     change(fd)
@@ -299,7 +359,10 @@ function withFile(path: string, change: (fd: number) => void): void {
   }
 }
 
-/** Some file systems and containers know no other owners or modes, and there the file stays as it was created. */
+/**
+ * Runs a change and ignores the system's refusal. Some file systems and containers support no other
+ * owners or modes, and there the file stays as it was created.
+ */
 function ifAllowed(change: () => void): void {
   try {
     change()

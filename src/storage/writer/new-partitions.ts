@@ -1,3 +1,13 @@
+/**
+ * Creates partition directories all or nothing, for `copy`, `redact`, `adopt` and a salvage. This
+ * file calls the work of any of them a copy.
+ *
+ * The partitions are first written, or staged, in a directory `kafkats-unfinished`. When all are
+ * complete, a rollback journal with the sizes of their segments is written there
+ * (storage/opening/unfinished.ts), and they are moved into place. Removing the journal commits the
+ * copy. Until then it can be rolled back, provided that the segments still have the journaled
+ * sizes.
+ */
 import { strict as assert } from 'node:assert'
 import { statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -37,7 +47,10 @@ import {
   removeIfEmpty,
 } from './cut-back.ts'
 
-/** Throws InvalidArgumentError unless the directory is absent or empty. What a killed command has left does not count. */
+/**
+ * Throws InvalidArgumentError unless the directory is absent or empty. The leftovers of a killed
+ * copy do not count.
+ */
 export function requireEmpty(fs: FileSystem, dir: string): void {
   if (!fs.exists(dir)) return
   const isDirectory = isFolder(fs, dir)
@@ -51,7 +64,10 @@ export function requireEmpty(fs: FileSystem, dir: string): void {
   })
 }
 
-/** Whether the group of a new partition must keep its rights. A group that may write to a log directory is that of its broker. */
+/**
+ * Whether the group of a new partition must keep its rights. A group that may write to a log
+ * directory is taken for that of its broker.
+ */
 export function isOfBrokerGroup(fs: FileSystem, root: string): boolean {
   return isDataRoot(fs, root) && (statSync(root).mode & 0o020) !== 0
 }
@@ -61,7 +77,10 @@ function isBesideData(name: string): boolean {
 }
 
 export interface NewPartitionsOptions {
-  /** The directories are in a log directory, and replace partitions in which the caller has found no record. */
+  /**
+   * Whether the command is `adopt`. The directories are then in a log directory, and replace
+   * partitions in which the caller has found no record.
+   */
   readonly isAdoption?: boolean
   /**
    * The caller writes the partitions one after the other, so the lock of an open log would not
@@ -69,30 +88,43 @@ export interface NewPartitionsOptions {
    * as it does for an adoption.
    */
   readonly locksAll?: boolean
-  /** Is called with each directory that will be created, and may refuse it. */
+  /** A callback for each directory that will be created, which may refuse it by throwing. */
   readonly checkPlace?: (dir: string) => void
-  /** Is called with each path that will be removed, and with the hint for a refusal. */
+  /**
+   * A callback for each path that will be removed, which may refuse it by throwing. It also gets
+   * the hint for such a refusal.
+   */
   readonly checkRemoval?: (path: string, hint: string) => void
 }
 
 /**
- * The partition directories that one command creates. They get their names together, once all are complete. They replace what the
- * same command has left if it was killed, even those that had their names already.
+ * The partition directories that one command creates. They are moved into place together, once all
+ * are complete. They replace what the same command has left if it was killed, even partitions that
+ * were in place already.
+ *
+ * The caller calls {@link begin}, writes the staged directories, and calls {@link finish}. It calls
+ * {@link close} in any case.
  */
 export class NewPartitions {
   readonly #fs: FileSystem
-  /** Where each is written, by its absolute path. */
+  /** The staged path of each partition, by its final absolute path. */
   readonly #staged = new Map<string, string>()
-  /** Directories that go again if they are empty, the deepest first. */
+  /** The directories that are removed again if they are empty, the deepest first. */
   readonly #created = new Set<string>()
-  /** Closes a staged directory to those who cannot read its sources. */
+  /**
+   * For each staged directory, the function that makes it unreadable for those who cannot read its
+   * sources.
+   */
   readonly #limits = new Map<string, (dir: string) => void>()
   readonly #syncs: DeferredSyncs
-  /** The lists of an unfinished copy, which is a killed command's or this one's. */
+  /** The paths of the journals of an unfinished copy, which is a killed command's or this one's. */
   readonly #lists = new Set<string>()
-  /** The directories of that copy that have got their names. */
+  /** The partitions of that copy that are in place already. */
   readonly #named = new Set<string>()
-  /** The sizes that the list allows each segment, by the name of its partition and its own. */
+  /**
+   * The sizes that the journal allows for each segment, by the name of its partition and then its
+   * own.
+   */
   readonly #sizes = new Map<string, Record<string, number[]>>()
   readonly #isAdoption: boolean
   readonly #options: NewPartitionsOptions
@@ -121,7 +153,8 @@ export class NewPartitions {
           hint: 'copy each to a directory of its own',
         })
       }
-      // A directory that exists may be a mount point, or the only one that the user may write to.
+      // A partition directory that exists is kept, and holds its own `kafkats-unfinished`. It may
+      // be a mount point, or the only directory that the user may write to.
       const stays =
         !this.#isAdoption && fs.exists(this.#named.has(path) ? join(path, UNFINISHED_NAME) : path)
       const holder = join(stays ? path : dirname(path), UNFINISHED_NAME)
@@ -140,13 +173,16 @@ export class NewPartitions {
     }
   }
 
-  /** Removes an unfinished copy. Throws InvalidArgumentError if one of its partitions has changed. */
+  /**
+   * Rolls back an unfinished copy from its journal. Throws InvalidArgumentError if one of its
+   * partitions has changed since.
+   */
   static takeBack(fs: FileSystem, copy: UnfinishedWork): void {
     const names = Object.keys(copy.partitions)
     if (names.length === 0 || !names.every(isEntryName))
       throw notTakenBack(fs, copy, `${copy.path} is damaged`)
     const own = basename(copy.dir)
-    // A partition directory that existed before the copy has the list in itself.
+    // A partition directory that existed before the copy holds the journal itself.
     const isInside = names.includes(own) && !fs.exists(join(copy.dir, own))
     const dirs = names.map((name) => join(isInside ? dirname(copy.dir) : copy.dir, name))
     const created = new NewPartitions(fs, dirs)
@@ -163,7 +199,10 @@ export class NewPartitions {
     for (const dir of dirs) if (!this.#named.has(resolve(dir))) requireEmpty(this.#fs, dir)
   }
 
-  /** Throws InvalidArgumentError if an unfinished copy is in the way that cannot be replaced as a whole. */
+  /**
+   * Finds the unfinished copies that this command will replace. Throws InvalidArgumentError if one
+   * is in the way that cannot be replaced as a whole.
+   */
   #findUnfinished(dirs: readonly string[]): void {
     const fs = this.#fs
     const paths = dirs.map((dir) => resolve(dir))
@@ -190,7 +229,10 @@ export class NewPartitions {
     }
   }
 
-  /** The lists go last, so that the copy stays unfinished if this is interrupted. */
+  /**
+   * Removes the placed partitions of an unfinished copy. The journals go last, so that the copy
+   * stays unfinished if this is interrupted.
+   */
   #removeUnfinished(): void {
     const fs = this.#fs
     const changed = new Set<string>()
@@ -226,8 +268,11 @@ export class NewPartitions {
   }
 
   /**
-   * An empty directory in which to write each of some of them.
-   * @param sources the partitions that their records come from; they are no more readable than those
+   * Rolls back a killed copy of the same partitions, and returns an empty staged directory for each
+   * of `dirs`.
+   * @param dirs some of the directories that the constructor got
+   * @param sources the partitions that their records come from. The new partitions will be no more
+   * readable than those.
    * @param keepsGroup see {@link isOfBrokerGroup}
    */
   begin(dirs: readonly string[], sources: readonly Origin[], keepsGroup = false): string[] {
@@ -278,8 +323,9 @@ export class NewPartitions {
   }
 
   /**
-   * What to write directories of {@link begin} with. Nothing in them counts before they have their
-   * names, so for many of them one sync in {@link finish} replaces all others.
+   * Returns the file system with which to write staged directories. Nothing in them counts before
+   * they are in place, so for many partitions one sync of the disk in {@link place} replaces all
+   * other syncs.
    */
   fileSystemOf(staged: readonly string[]): FileSystem {
     const isDeferred =
@@ -287,7 +333,7 @@ export class NewPartitions {
     return isDeferred ? new FileSystemWithoutSyncs(this.#fs) : this.#fs
   }
 
-  /** One of them is not created after all. */
+  /** Removes a partition from the copy, because it is not to be created after all. */
   drop(dir: string): void {
     const staged = this.#staged.get(resolve(dir))
     if (staged !== undefined) this.#removeStaged(staged)
@@ -298,14 +344,17 @@ export class NewPartitions {
     if (!this.locksAll || this.#isLocked) tryRemoveTree(this.#fs, staged)
   }
 
-  /** Lets a segment have another size too, because the caller is going to change it after {@link place}. */
+  /**
+   * Lets the journal allow a further size for a segment, because the caller is going to change it
+   * after {@link place}.
+   */
   allow(dir: string, segment: string, size: number): void {
     const sizes = this.#sizes.get(basename(dir)) ?? {}
     this.#sizes.set(basename(dir), sizes)
     sizes[segment] = [...new Set([...(sizes[segment] ?? []), size])]
   }
 
-  /** Writes the list into each `kafkats-unfinished` that has one of the partitions, durably. */
+  /** Writes the journal durably into each `kafkats-unfinished` that has one of the partitions. */
   writeList(): void {
     const staged = [...this.#staged.values()]
     const listed = (sizes: Record<string, number[]> = {}): object =>
@@ -317,7 +366,8 @@ export class NewPartitions {
       names.map((name) => [name, listed(this.#sizes.get(name))]),
     )
     const bytes = Buffer.from(`${JSON.stringify(partitions)}\n`)
-    // Commands that write other partitions may use the same directory.
+    // The name is derived from the first partition, because commands that write other partitions
+    // may use the same directory.
     const name = `partitions-${crc32(Buffer.from(names[0] ?? ''))}.json`
     for (const holder of new Set(staged.map((dir) => dirname(dir)))) {
       this.#lists.add(join(holder, name))
@@ -327,7 +377,10 @@ export class NewPartitions {
     }
   }
 
-  /** Gives the directories their names, durably. For other commands they are unfinished until {@link finish}. */
+  /**
+   * Writes the journal, and moves the staged directories into place, durably. For other commands
+   * they are unfinished until {@link finish}.
+   */
   place(): void {
     const fs = this.#fs
     this.#syncs.sync()
@@ -345,25 +398,29 @@ export class NewPartitions {
       if (exists)
         for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
       changed.add(exists ? path : dirname(path))
-      // An adoption goes on to write the log, which must not come back under its old name as well.
+      // The staging directory is synced too. An adoption goes on to write the log, which must not
+      // reappear under its staged name after a power loss.
       if (this.#isAdoption) changed.add(dirname(staged))
     }
     for (const dir of changed) fs.syncDirectory(dir)
   }
 
-  /** Makes the directories count, and first places them if the caller has not. */
+  /**
+   * Commits the copy by removing its journals. It first calls {@link place} if the caller has not.
+   */
   finish(): void {
     if (!this.#isFinishing) this.place()
     this.#removeLists()
     this.#isFinishing = false
   }
 
-  /** Removes whatever was not finished. Call it in any case. */
+  /** Rolls back whatever was not committed. Call it in any case. */
   close(): void {
     const fs = this.#fs
     this.#syncs.close()
     for (const staged of this.#staged.values()) this.#removeStaged(staged)
-    // Another command may have begun to use a directory, and a copy that stays keeps its list.
+    // Failures are ignored from here on. Another command may have begun to use a directory, and a
+    // copy that cannot be removed keeps its journal.
     if (this.#isFinishing) tryChange(() => this.#undoPlacing())
     this.#isFinishing = false
     this.#forgetLists()
@@ -376,8 +433,9 @@ export class NewPartitions {
 
   #undoPlacing(): void {
     const fs = this.#fs
-    // A list that was removed before its sync failed must be back before the first partition goes.
-    // If the disk refuses it, they go all the same, because the repeated command would add to them.
+    // A journal that was removed before its sync failed must be back before the first partition is
+    // removed. If the disk refuses it, the partitions are removed all the same, because the
+    // repeated command would add to them.
     if (this.#named.size > 0 && [...this.#lists].some((list) => !fs.exists(list)))
       tryChange(() => this.writeList())
     for (const list of this.#lists) fs.remove(list + TMP_SUFFIX)
@@ -395,7 +453,10 @@ function notReplaced({ dir }: UnfinishedWork, other: string): InvalidArgumentErr
   )
 }
 
-/** Whether a directory has only such segments as the copy has written. Anything else is somebody's data. */
+/**
+ * Whether each segment of a directory is empty or has a size that the journal allows. Anything else
+ * is somebody's data.
+ */
 function isAsListed(fs: FileSystem, { partitions }: UnfinishedWork, dir: string): boolean {
   const listed = partitions[basename(dir)]
   const isListed = ([name, size]: readonly [string, number]): boolean =>
