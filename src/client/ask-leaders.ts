@@ -20,8 +20,7 @@ export type LeaderQuestion<T> = (
  * partitions. A partition without a leader fails at once, so that it does not delay the others.
  * Partitions with any other retriable error are retried.
  *
- * @returns the result or error of each partition, keyed by {@link partitionNameOf}, such as
- * `orders-0`
+ * @returns the result or error of each partition, keyed by a name such as `orders-0`
  */
 export async function askLeaders<T>(
   cluster: Cluster,

@@ -60,8 +60,7 @@ const DEBUGGING = -2
 /**
  * Asks the leaders of partitions for offsets through {@link askLeaders}, with one request to each
  * leader for each target in turn.
- * @returns the offsets or the error of each partition, keyed by {@link partitionNameOf}, such as
- * `orders-0`
+ * @returns the offsets or the error of each partition, keyed by a name such as `orders-0`
  */
 export function listOffsets(
   cluster: Cluster,
