@@ -189,6 +189,8 @@ export class PartitionReader implements SourcePass {
     if (delivers !== (isAborted ? 'left-out' : 'given')) return undefined
     try {
       batch.ensureValid()
+      // The sender of a copy verifies a batch too, unless it is marked.
+      if (batch instanceof RecordBatch) batch.isProven = true
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
       return this.#damage(batch, error)
