@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32, gzipSync } from 'node:zlib'
@@ -12,11 +13,12 @@ import { newTarget, recordsIn, storedBatches, withoutOffsets } from '../support/
 import { runCommand } from '../support/run-command.ts'
 
 const PARTITIONS = 2
+/** The sender joins batches below 4 KiB, and this text stays larger in every codec. */
+const LONG = hash('shake128', '', { outputLength: 4200 })
 
 const record = fc.record({
   key: fc.option(fc.string({ maxLength: 3 })),
-  // The sender joins batches below 4 KiB, so some must be larger.
-  value: fc.option(fc.constantFrom('', 'v', 'long '.repeat(1000))),
+  value: fc.option(fc.constantFrom('', 'v', LONG)),
   hasHeader: fc.boolean(),
   time: fc.bigInt({ min: 1000n, max: 1060n }),
   isCompactedAway: fc.nat(5).map((n) => n === 5),
