@@ -1,3 +1,11 @@
+/**
+ * Reads one partition of a running cluster for `read`, `export` and `copy`, as a pass: one ordered
+ * walk that yields the same events as a read of a partition directory.
+ *
+ * A "table" below is a read of only the latest record of each key. Its first pass finds the offsets
+ * of those records, and a later pass fetches them. Compaction can remove records meanwhile, which
+ * `TableGaps` detects (operations/cluster/table-gaps.ts).
+ */
 import { CorruptBatchError } from '../../base/errors.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../../sources/read/record-pass.ts'
 import type { SourceSelection } from '../../sources/read/record-source.ts'
@@ -16,39 +24,56 @@ import type { Isolation } from '../../client/topic-fetcher.ts'
 import type { BatchFetcher, FetchEvent } from '../../client/batch-fetcher.ts'
 import { TableGaps } from './table-gaps.ts'
 
-/** A cluster may still end each open transaction, so by default it is read as a consumer of committed records reads it. */
+/**
+ * Returns the isolation level for the Fetch requests of a selection. The level `default` becomes
+ * `read_committed`, because a running cluster may still abort any open transaction.
+ */
 export function fetchIsolationOf({ isolation = 'read_uncommitted' }: SourceSelection): Isolation {
   return isolation === 'default' ? 'read_committed' : isolation
 }
 
-/** A first pass of a table gives up if a compaction takes records from so many ranges in a row. */
+/**
+ * The most ranges that the first pass of a table reads. It gives up if each of them has gaps, which
+ * compaction may have made.
+ */
 const MAX_RANGES = 20
 
-/** A range of a partition. */
+/** The fetcher for one offset range of a partition. */
 export interface FetchedPart {
   readonly batches: BatchFetcher
-  /** The offset of an open transaction that keeps records of the selection back. */
+  /**
+   * The first offset of an open transaction that ends the range early, and so hides selected
+   * records; undefined if there is none.
+   */
   readonly openAt?: bigint | undefined
 }
 
-/** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */
+/**
+ * Turns the fetched batches of a partition into the events of a read, and applies the selection as
+ * a read of a partition directory does.
+ */
 export class PartitionReader implements SourcePass {
   #batches: BatchFetcher
   readonly #selection: SourceSelection
   #window: RecordWindow
   #counter: QuietCounter
   #hasShownTransaction = false
-  /** The events that come next. */
+  /** The queued events, which are returned before any more are fetched. */
   readonly #waiting: ReadEvent[] = []
   #isDone = false
-  /** It is told after the last batch that the log had at first. */
+  /**
+   * The offset of an open transaction that ends the read early. It is reported after the last batch
+   * that the log had at first.
+   */
   #openAt: bigint | undefined
-  /** Only in the passes of a table. */
+  /**
+   * The detector of records that compaction has removed. It exists only in the passes of a table.
+   */
   #gaps: TableGaps | undefined
   #rangeCount = 1
   readonly #partFrom: ((offset: bigint) => Promise<FetchedPart>) | undefined
 
-  /** @param partFrom gives the records from an offset up to the end that the log has by then */
+  /** @param partFrom opens the range from an offset up to the end that the log has by then */
   constructor(
     { batches, openAt }: FetchedPart,
     selection: SourceSelection,
@@ -65,13 +90,17 @@ export class PartitionReader implements SourcePass {
   }
 
   #newWindow(): RecordWindow {
-    // The pass of a table still has to judge the end of its range.
+    // The pass of a table is not done at the end offset, because it still has to check the end of
+    // its range for gaps.
     const onEnd = (): boolean => (this.#isDone ||= this.#gaps === undefined)
     const range = { ...this.#selection, ...this.#batches.range, onEnd }
     return new RecordWindow(range, this.#isCommitted)
   }
 
-  /** A broker names aborted transactions only to those who leave them out. */
+  /**
+   * The function that says whether a record is committed. It is undefined for `read_uncommitted`,
+   * because a broker then does not name the aborted transactions.
+   */
   get #isCommitted(): (() => boolean) | undefined {
     return fetchIsolationOf(this.#selection) === 'read_committed' ? () => true : undefined
   }
@@ -101,8 +130,9 @@ export class PartitionReader implements SourcePass {
   }
 
   /**
-   * A compaction replaces a record only by a later one of its key. So a table has all keys once the pass has read a
-   * range without a gap, or the log has stopped growing.
+   * Extends the first pass of a table to the records that were appended meanwhile, if its range had
+   * a gap. Compaction removes a record only in favour of a later one of its key, so the table has
+   * all keys once the pass has read a range without a gap, or the log has stopped growing.
    */
   #readOn(): Promise<ReadEvent | undefined> | undefined {
     const { findsLatest, endOffset } = this.#selection
@@ -124,7 +154,10 @@ export class PartitionReader implements SourcePass {
     return undefined
   }
 
-  /** Only the first record that a table lacks is reported. */
+  /**
+   * Returns an omission, the event that marks an answer as incomplete (sources/omission.ts), if a
+   * table lacks a record. Only the first such record is reported.
+   */
   #missed(): ReadEvent | undefined {
     const offset = this.#gaps?.missed
     if (offset === undefined) return undefined
@@ -133,7 +166,10 @@ export class PartitionReader implements SourcePass {
     return { kind: 'omission', cause: 'overtaken', text }
   }
 
-  /** Whoever has asked for `read_committed` knows that it stops there, and needs no note. */
+  /**
+   * Reports, once, that the read has stopped at an open transaction. A user who has asked for
+   * `read_committed` expects that, and gets no note.
+   */
   #stop(): ReadEvent | undefined {
     const [offset, partition] = [this.#openAt, this.#batches.name]
     const { follow, isolation, onStop } = this.#selection
@@ -143,6 +179,10 @@ export class PartitionReader implements SourcePass {
     return isolation === 'default' ? stopNote(partition, offset, follow) : undefined
   }
 
+  /**
+   * The fast path: returns the next fetched batches together as one window of records. It stops at
+   * a batch that needs more care, which {@link next} then handles.
+   */
   nextWindow(): RecordWindow | undefined {
     if (this.#isDone || this.#waiting.length > 0 || this.#selection.delivers !== undefined)
       return undefined
@@ -167,7 +207,10 @@ export class PartitionReader implements SourcePass {
     return window.sizeInBytes > 0 ? window : undefined
   }
 
-  /** Undefined for a batch of which nothing is selected. */
+  /**
+   * Converts a fetched batch or note to the event of a read. Returns undefined for a batch of which
+   * nothing is selected.
+   */
   #eventOf(found: FetchEvent): ReadEvent | undefined {
     if (found.kind === 'note') {
       const range = { ...this.#window.range, startOffset: found.offset }

@@ -14,11 +14,20 @@ import type { AppendedBatch } from '../append/sink.ts'
 import { type BatchSize, fitted } from './batch-size.ts'
 import type { SourceBatch } from '../copy/source-batch.ts'
 
-/** Smaller batches are joined, because a request can have only one batch of a partition. */
+/**
+ * The size below which batches are joined, because a request can have only one batch of a
+ * partition.
+ */
 const JOINED_BELOW_BYTES = 4 * 1024
-/** Compressing more records again takes longer than to send their batch as it is. */
+/**
+ * The record count below which a compressed batch may be joined. To recompress more records takes
+ * longer than to send their batch as it is.
+ */
 const RECOMPRESSED_BELOW_RECORDS = 32
-/** If a batch of each open partition adds up to less, the requests cost more than encoding the records again. */
+/**
+ * The size below which a request, with one batch of each open partition, costs more than encoding
+ * the records again into larger batches.
+ */
 const SMALL_REQUEST_BYTES = 64 * 1024
 const NO_PRODUCER = {
   producerId: NO_PRODUCER_ID,
@@ -28,23 +37,33 @@ const NO_PRODUCER = {
 
 export interface SenderOptions {
   readonly producer: Producer | undefined
-  /** Larger batches are split. */
+  /** The largest batch that the topic accepts. Larger batches are split. */
   readonly maxBatchBytes: number
-  /** Of the batches that are built anew. */
+  /** The size of the batches that are built from single records. */
   readonly size: BatchSize
   /** How many partitions are sent at the same time. */
   readonly openCount: number
-  /** The source neither reads a batch again nor reuses its memory, so the header is written in place. */
+  /**
+   * Whether the source neither reads a batch again nor reuses its memory, so that the new header
+   * can be written in place.
+   */
   readonly ownsBatches?: boolean
-  /** False if the cluster takes no compressed batches. */
+  /**
+   * Whether batches keep their compression. It is false if the cluster accepts no compressed
+   * batches.
+   */
   readonly compresses: boolean
-  /** Is called for each acknowledged batch, in order. What it throws stops the partition. */
+  /**
+   * A callback for each acknowledged batch, in order. An error that it throws stops the partition.
+   */
   readonly onAppended: (batch: AppendedBatch) => void
 }
 
 /**
- * Sends the records of a source to one partition in their codec. A batch keeps its payload and gets a new header, unless it is cut,
- * too large for the topic, or so small that it is joined with the next ones.
+ * Sends the batches of a copy or a restore to one partition of a running cluster, in their original
+ * codec. A batch keeps its payload and gets a new header. It is built again from its records only
+ * if just some of them are selected, if it is too large for the topic, or if it is so small that it
+ * is joined with the next ones.
  */
 export class PartitionSender {
   readonly #partition: PartitionProducer
@@ -99,7 +118,8 @@ export class PartitionSender {
   }
 
   #sendWhole(whole: RecordBatch): void {
-    // The new header has a new checksum, which would hide any damage from the leader.
+    // The old checksum is verified first, because the new header has a new one, which would hide
+    // any damage from the leader.
     whole.ensureValid()
     this.flush()
     const { lastOffsetDelta, baseTimestamp, maxTimestamp, count } = whole
